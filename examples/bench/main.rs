@@ -13,6 +13,7 @@
 //!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
 //!                                        latency, memory and startup with very many of each
 //!        bench compaction [--gigabytes N] [--seconds S] [PROGRAM]   compacts a topic with 1 % live keys beside transactions
+//!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
 //! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
@@ -40,6 +41,7 @@ mod recovery;
 mod recovery_ids;
 mod restart;
 mod scale;
+mod scrub;
 mod security;
 mod starts;
 mod transactions;
@@ -84,6 +86,7 @@ fn main() {
         Some(Mode::Console) => return console::run(&program, rounds),
         Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
+        Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         Some(Mode::Scale) => return scale::run(&program, scale, time),
         None => {}
@@ -107,6 +110,7 @@ enum Mode {
     Abuse,
     Compaction,
     Scale,
+    Scrub,
 }
 
 impl Mode {
@@ -118,6 +122,7 @@ impl Mode {
             "console" => Some(Self::Console),
             "security" => Some(Self::Security),
             "compaction" => Some(Self::Compaction),
+            "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
             "scale" => Some(Self::Scale),
             _ => None,

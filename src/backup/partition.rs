@@ -60,6 +60,7 @@ impl<'a> PartitionCopy<'a> {
             check_active()?;
             self.copy_small(&file_name(base, FileKind::OffsetIndex))?;
             self.copy_small(&file_name(base, FileKind::TimeIndex))?;
+            self.copy_small(&file_name(base, FileKind::Gaps))?;
             let name = PathBuf::from(file_name(base, FileKind::Log));
             if base < active {
                 self.link_or_copy(&name, check_active)?

@@ -156,6 +156,8 @@ pub struct Storage {
     pub journal_bytes: i64,
     pub low_free_bytes: i64,
     pub high_free_bytes: i64,
+    pub scrub_interval_ms: i64,
+    pub scrub_bytes_per_second: i64,
 }
 
 /// Which clients are offered the versions of requests that have topic ids.

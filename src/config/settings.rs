@@ -144,6 +144,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         "free space below which records and new topics are rejected; -1 for 5% of the disk up to 256 MiB; 0 for never",
     ),
     row("storage.high_free_bytes", bytes(-1, 1 << 50), "free space at which writes resume; -1 for 2 x low_free_bytes"),
+    row("storage.scrub_interval_ms", ms(0, YEARS), "interval between background checks of all segments; 0 for none"),
+    row("storage.scrub_bytes_per_second", bytes(1 << 16, i64::MAX), "how fast that check may read"),
     row("topics.auto_create", Switch, "create a missing topic when a client requests its metadata"),
     row("topics.allow_delete", Switch, "allow clients to delete topics"),
     row(
@@ -369,6 +371,8 @@ impl Default for RawConfig {
                 journal_bytes: 64 << 20,
                 low_free_bytes: -1,
                 high_free_bytes: -1,
+                scrub_interval_ms: 604_800_000,
+                scrub_bytes_per_second: 8 << 20,
             },
             topics: builtin_topics(),
             create_topics: DeclaredTopics::default(),

@@ -25,6 +25,7 @@
 //! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`.
 
 mod compaction;
+mod damage;
 mod groups;
 mod labels;
 mod requests;
@@ -57,6 +58,7 @@ pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
 use compaction::Compaction;
+use damage::Damage;
 use groups::Groups;
 use requests::Requests;
 use security::Security;
@@ -87,6 +89,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `requests.rs`: request counts, latency, errors and throttling
 /// - `storage.rs`: logs, the journal, fsync and disk space
 /// - `compaction.rs`: log compaction
+/// - `damage.rs`: the scrub and damaged partitions
 /// - `groups.rs`: consumer groups and their lag
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
@@ -114,6 +117,7 @@ pub struct Metrics {
     fetches: Fetches,
     storage: Storage,
     compaction: Compaction,
+    damage: Damage,
     trace_spans_dropped: IntCounter,
 }
 
@@ -160,6 +164,7 @@ impl Metrics {
             fetches: Fetches::new(&registrar)?,
             storage: Storage::new(&registrar)?,
             compaction: Compaction::new(&registrar)?,
+            damage: Damage::new(&registrar)?,
             trace_spans_dropped: registrar
                 .counter("trace_spans_dropped_total", "Trace spans that did not reach the collector")?,
             hides_state: AtomicBool::new(false),

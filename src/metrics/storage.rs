@@ -60,7 +60,7 @@ impl Storage {
             )?,
             partitions_offline: registrar.int_gauge(
                 "partitions_offline",
-                "Partitions that can be neither read nor written because their files are damaged",
+                "Partitions that are partly or wholly unreadable because their files are damaged",
             )?,
             log_verified_bytes: registrar.counter(
                 "log_verified_bytes_total",

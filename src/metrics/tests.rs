@@ -189,6 +189,8 @@ fn each_measurement_updates_its_series() {
         (|m| m.connection_opened(&ListenerName::Internal), "oncelog_connections{listener=\"internal\"}"),
         (|m| m.synced(SyncedFile::MetaDb, Duration::ZERO), "oncelog_fsync_duration_seconds_count{file=\"ledger\"}"),
         (|m| m.set_partitions_offline(1), "oncelog_partitions_offline"),
+        (|m| m.scrubbed(1), "oncelog_scrub_bytes_total"),
+        (|m| m.set_scrub_finished(Some(1_000)), "oncelog_scrub_finished_timestamp_seconds"),
         (|m| m.log_verified(1), "oncelog_log_verified_bytes_total"),
         (|m| m.set_disk(&DiskGauges { total_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_total_bytes"),
         (|m| m.set_disk(&DiskGauges { free_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_free_bytes"),

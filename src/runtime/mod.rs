@@ -45,6 +45,8 @@ pub mod reading;
 pub mod recovery;
 pub mod retention;
 pub mod router;
+pub mod scrubber;
 pub mod share_groups;
+pub mod sleeper;
 pub mod warnings;
 pub mod work_queue;

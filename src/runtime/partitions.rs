@@ -302,6 +302,11 @@ impl Partitions {
         self.damages.lock().len()
     }
 
+    #[must_use]
+    pub fn damaged_parts(&self) -> Vec<PartitionId> {
+        self.damages.lock().keys().copied().collect()
+    }
+
     /// Describes the damage of each partition, for the readiness check.
     #[must_use]
     pub fn damages(&self) -> Vec<String> {

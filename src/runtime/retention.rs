@@ -3,7 +3,7 @@
 //! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
 //! wakes idle partitions. The owner decides what to delete when it handles the message.
 //!
-//! The thread also closes the sealed segments that readers have opened.
+//! The thread also closes the sealed segments that readers have opened, and lets verified batches expire.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
@@ -15,11 +15,15 @@ use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
-use crate::store::log::may_expire;
+use crate::store::log::{LogReader, may_expire};
 
 /// How long a sealed segment stays open at most after its last read. Without this, a broker with many segments would
 /// reach its limit of open files and stay there, unable to write a marker that needs a new file.
 const CLOSE_INTERVAL_MS: i64 = 5_000;
+
+/// How long verified batches are sent without another check at most. A page that another program has loaded from the
+/// device meanwhile looks like the one that was verified.
+const FORGET_INTERVAL_MS: i64 = 60_000;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum SweepMessage {
@@ -78,6 +82,7 @@ pub fn drive(
     router: &Router,
 ) {
     let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
+    let mut forget_mono_ms = clock.now().mono_ms.saturating_add(FORGET_INTERVAL_MS);
     loop {
         let message = match clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS))) {
             Some(wait) => messages.recv_timeout(wait),
@@ -88,9 +93,15 @@ pub fn drive(
             Ok(SweepMessage::Now) => due_mono_ms = clock.now().mono_ms,
             Ok(SweepMessage::Wake) | Err(RecvTimeoutError::Timeout) => {}
         }
-        let readers = router.partitions.all().into_iter().filter_map(|(_, slot)| slot.shared.reader());
-        readers.for_each(|reader| reader.close_sealed_files());
+        let readers: Vec<_> =
+            router.partitions.all().into_iter().filter_map(|(_, slot)| slot.shared.reader()).collect();
+        readers.iter().for_each(LogReader::close_sealed_files);
         let now = clock.now();
+        if now.mono_ms >= forget_mono_ms {
+            readers.iter().for_each(LogReader::forget_checks);
+            forget_mono_ms = now.mono_ms.saturating_add(FORGET_INTERVAL_MS);
+        }
+        drop(readers);
         if now.mono_ms < due_mono_ms {
             continue;
         }

@@ -117,7 +117,8 @@ struct Threads {
     pool: JoinHandle<()>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepMessage>,
-    cleaner: (Sender<SweepMessage>, JoinHandle<()>),
+    /// The cleaner and the scrubber.
+    sleepers: Vec<(Sender<SweepMessage>, JoinHandle<()>)>,
     /// Dropping the sender stops the disk space thread.
     space_monitor: Option<(Sender<()>, JoinHandle<()>)>,
 }

@@ -22,6 +22,7 @@ use crate::runtime::messages::{CatalogUpdate, PartitionConfig};
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::runtime::partitions::Partitions;
+use crate::runtime::scrubber::ScrubSettings;
 use crate::store::disk::Disk;
 use crate::store::space::{Space, SpaceLimits};
 use crate::store::this_boot::ThisBoot;
@@ -125,6 +126,14 @@ pub(super) fn cleaner_settings(config: &Config) -> CleanerSettings {
         map_bytes: config.memory.compaction_bytes,
         bytes_per_second: config.topics.compaction_bytes_per_second.unsigned_abs(),
         busy_percent: config.topics.compaction_busy_percent,
+    }
+}
+
+pub(super) fn scrub_settings(config: &Config) -> ScrubSettings {
+    let storage = &config.storage;
+    ScrubSettings {
+        interval_ms: storage.scrub_interval_ms,
+        bytes_per_second: storage.scrub_bytes_per_second.unsigned_abs(),
     }
 }
 

@@ -44,9 +44,9 @@ impl Threads {
     fn stop(self) -> Result<(), StartError> {
         // Retention stops first. A change after the last recovery point would make the next startup scan the log.
         drop(self.sweeps.send(SweepMessage::Stop));
-        drop(self.cleaner.0.send(SweepMessage::Stop));
+        self.sleepers.iter().for_each(|(sender, _)| drop(sender.send(SweepMessage::Stop)));
         join(self.sweeper)?;
-        join(self.cleaner.1)?;
+        self.sleepers.into_iter().try_for_each(|(_, thread)| join(thread))?;
         if let Some((stop, thread)) = self.space_monitor {
             drop(stop);
             join(thread)?;
@@ -84,7 +84,7 @@ impl Threads {
     fn abandon(self) {
         self.router.abandon();
         drop(self.sweeps.send(SweepMessage::Stop));
-        drop(self.cleaner.0.send(SweepMessage::Stop));
+        self.sleepers.iter().for_each(|(sender, _)| drop(sender.send(SweepMessage::Stop)));
         self.router.partitions.close();
         self.router.to_coordinator(CoordinatorMessage::Stop);
         self.router.partitions.commits().close();

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ use super::http_ports::{ConsolePort, HttpTls};
 use super::listener_security::Keys;
 use super::settings::{
     NODE_ID, PartitionSources, broker_levels, cleaner_settings, coordinator_limits, coordinator_settings, defaults,
-    net_limits, partition_settings, space_limits,
+    net_limits, partition_settings, scrub_settings, space_limits,
 };
 use super::shutdown::stop_threads;
 use super::sockets::BoundSockets;
@@ -65,6 +65,8 @@ use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
 use crate::runtime::retention::{self, SweepMessage};
 use crate::runtime::router::{OnBroken, Router, RouterParts};
+use crate::runtime::scrubber::Scrubber;
+use crate::runtime::sleeper::Sleeper;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
@@ -356,7 +358,7 @@ fn start_owners(
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
     let (connected, defaults) = (events.connected(), sources.defaults.clone());
-    let faults = faults(config, events.metrics());
+    let (faults, disk) = (faults(config, events.metrics()), Arc::clone(&sources.disk));
     // Partitions that are created from now on have nothing to recover.
     let sources = PartitionSources { clean: true, ..sources };
     let router_parts = RouterParts {
@@ -370,6 +372,7 @@ fn start_owners(
     let router = Arc::new(Router::new(partitions, router_parts));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = spawn_threads(coordinator, config, &clock, &router)?;
+    threads.spawn_sleepers(config, &clock, disk)?;
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
     let identity = Identity { cluster_id, node_id: NODE_ID, incarnation, auto_create: config.topics.auto_create };
@@ -424,24 +427,29 @@ fn spawn_threads(
         // The send fails only after shutdown.
         drop(woken.send(SweepMessage::Wake));
     }));
-    let (cleaner, router) = (spawn_cleaner(config, clock, router)?, Arc::clone(router));
-    Ok(Threads { router, coordinator, store, journal, pool, sweeper, sweeps, cleaner, space_monitor: None })
-}
-
-fn spawn_cleaner(
-    config: &Config,
-    clock: &Clock,
-    router: &Arc<Router>,
-) -> Result<(Sender<SweepMessage>, JoinHandle<()>), StartError> {
-    let (sender, messages) = channel();
-    let cleaner = Cleaner::new(cleaner_settings(config), clock.clone(), Arc::clone(router), messages);
-    let (woken, began_mono_ms) = (sender.clone(), clock.now().mono_ms);
-    // The send fails only after shutdown.
-    clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
-    Ok((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?))
+    let (router, sleepers) = (Arc::clone(router), Vec::new());
+    Ok(Threads { router, coordinator, store, journal, pool, sweeper, sweeps, sleepers, space_monitor: None })
 }
 
 impl Threads {
+    /// Starts the cleaner and the scrubber.
+    fn spawn_sleepers(&mut self, config: &Config, clock: &Clock, disk: Arc<dyn Disk>) -> Result<(), StartError> {
+        let sleeper = || {
+            let (sender, messages) = channel();
+            let woken = sender.clone();
+            // The send fails only after the thread has ended.
+            clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
+            (sender, Sleeper::new(clock.clone(), messages))
+        };
+        let ((sender, waits), began_mono_ms) = (sleeper(), clock.now().mono_ms);
+        let cleaner = Cleaner::new(cleaner_settings(config), Arc::clone(&self.router), waits);
+        self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
+        let (sender, waits) = sleeper();
+        let scrubber = Scrubber::new(scrub_settings(config), disk, Arc::clone(&self.router), waits);
+        self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
+        Ok(())
+    }
+
     /// Measures the disk once before clients are served, then periodically on a new thread.
     fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
         let (mut watch, router, clock) =

@@ -33,10 +33,12 @@ pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
             return Ok(Eviction::Dropped);
         }
     }
-    Ok(match file.read_direct(&mut [0], 0)? {
-        Some(_) => Eviction::Bypassed(Arc::new(DirectFile(Arc::clone(file)))),
-        None => Eviction::Cached,
-    })
+    Ok(bypass_cache(file)?.map_or(Eviction::Cached, Eviction::Bypassed))
+}
+
+/// Returns a handle that reads with direct I/O, if the file system has that.
+pub(super) fn bypass_cache(file: &Arc<dyn File>) -> io::Result<Option<Arc<dyn File>>> {
+    Ok(file.read_direct(&mut [0], 0)?.map(|_| Arc::new(DirectFile(Arc::clone(file))) as Arc<dyn File>))
 }
 
 /// Reads a whole file in order, so that the scattered reads that follow find it in the page cache.

@@ -45,6 +45,11 @@ pub trait File: Send + Sync {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// Returns a number that rises whenever a call of this thread reads from the device, or `None` if that is unknown.
+    fn device_reads(&self) -> Option<u64> {
+        None
+    }
+
     fn size(&self) -> io::Result<u64>;
 
     /// Shortens the file, or extends it with zeros.

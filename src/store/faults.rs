@@ -359,6 +359,10 @@ impl File for FaultyFile {
         self.inner.send_to(socket, pos, len.min(1 << 20))
     }
 
+    fn device_reads(&self) -> Option<u64> {
+        self.inner.device_reads()
+    }
+
     fn size(&self) -> io::Result<u64> {
         self.inner.size()
     }

@@ -32,8 +32,6 @@ pub const PROVEN_END_SUFFIX: &str = ".reached";
 pub const TORN_SUFFIX: &str = ".torn";
 /// Ends the name of the bytes that `oncelog repair` took out of a segment.
 pub const REMOVED_SUFFIX: &str = ".removed";
-/// Ends the name of the list of offsets that compaction removed from a segment.
-pub const GAPS_SUFFIX: &str = ".gaps";
 pub const CLEANED_SUFFIX: &str = ".cleaned";
 pub const SWAP_SUFFIX: &str = ".swap";
 
@@ -81,7 +79,6 @@ const IN_PARTITION: &[(Name, InBackup)] = &[
     (Name::Exact(PROGRESS_FILE), InBackup::Whole),
     (Name::Numbered(PROVEN_END_SUFFIX), InBackup::Whole),
     (Name::Numbered(SWAP_SUFFIX), InBackup::Whole),
-    (Name::Numbered(GAPS_SUFFIX), InBackup::Whole),
     (Name::Matching(is_cleaned), InBackup::Absent),
     (Name::Numbered(TORN_SUFFIX), InBackup::Absent),
     (Name::Numbered(REMOVED_SUFFIX), InBackup::Absent),
@@ -166,14 +163,14 @@ mod tests {
         for (name, expected) in [
             ("00000000000000000007.log", Some(ByRule)),
             ("00000000000000000007.timeindex.cleaned", Some(Absent)),
-            ("00000000000000000007-4096.gaps", Some(Whole)),
+            ("00000000000000000007.gaps", Some(ByRule)),
             ("00000000000000000007-00000000000000000009.swap", Some(Whole)),
             ("00000000000000000007-12.torn", Some(Absent)),
             ("compaction-checkpoint", Some(Whole)),
             ("compaction-checkpoint.tmp", Some(Absent)),
             ("00000000000000000007.log.bak", None),
-            ("00000000000000000007-.gaps", None),
-            ("7-4096.gaps", None),
+            ("00000000000000000007-.torn", None),
+            ("7-4096.torn", None),
             ("notes.cleaned", None),
             ("meta.db", None),
         ] {

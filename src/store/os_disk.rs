@@ -3,8 +3,9 @@
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
+use nix::sys::resource::{UsageWho, getrusage};
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 
@@ -364,6 +365,13 @@ impl File for OsFile {
 
     fn send_to(&self, socket: BorrowedFd<'_>, mut pos: u64, len: usize) -> io::Result<usize> {
         Ok(retry_on_intr(|| rustix::fs::sendfile(socket, &self.fd, Some(&mut pos), len))?)
+    }
+
+    fn device_reads(&self) -> Option<u64> {
+        // A kernel without I/O accounting lacks this file, and would always report 0.
+        static IS_COUNTED: LazyLock<bool> = LazyLock::new(|| rustix::fs::stat("/proc/self/io").is_ok());
+        let usage = IS_COUNTED.then(|| getrusage(UsageWho::RUSAGE_THREAD))?;
+        u64::try_from(usage.ok()?.block_reads()).ok()
     }
 
     fn size(&self) -> io::Result<u64> {

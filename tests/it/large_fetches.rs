@@ -19,7 +19,7 @@ use crate::process::serve;
 use crate::raw::batch::{Batch, Codec};
 use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, Sent};
-use crate::retention::START_MS;
+use crate::retention::{START_MS, by_hand};
 
 const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.
@@ -223,6 +223,75 @@ fn damage_ends_the_records_and_is_then_answered_with_an_error() {
     let magic = 3 * size as u64 + 16;
     file.write_all_at(&[9], magic).unwrap();
     assert_ends_at(3);
+}
+
+/// Flips the lowest bit of a byte, and drops the file's cached pages.
+fn flip(broker: &TestBroker, at: usize) {
+    let (file, mut byte) = (segment(&broker.config().data_dir), [0]);
+    file.read_exact_at(&mut byte, at as u64).unwrap();
+    file.write_all_at(&[byte[0] ^ 1], at as u64).unwrap();
+    evict(broker);
+}
+
+/// Reads until the first error, and returns the length of the records before it.
+fn bytes_before_error(broker: &TestBroker, size: usize) -> usize {
+    let (mut client, mut bytes) = (broker.connect(), 0);
+    loop {
+        let next = fetch(&mut client, i64::try_from(bytes / size).unwrap(), ALL);
+        if next.code == STORAGE_ERROR {
+            return bytes;
+        }
+        assert!(next.code == 0 && !next.records.is_empty(), "no error after {bytes} bytes");
+        bytes += next.records.len();
+    }
+}
+
+#[test]
+fn a_batch_is_verified_when_it_comes_from_the_device_or_is_first_served() {
+    // These bytes are in the base offset, the leader epoch and the record.
+    for (byte, restarts) in [(7, false), (15, false), (200_000, false), (200_000, true)] {
+        let mut broker = TestBroker::start();
+        let size = fill(&mut broker.connect(), 6);
+        assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, 0);
+        flip(&broker, 3 * size + byte);
+        if restarts {
+            broker.stop();
+            broker.start_again(|_| {});
+            segment(&broker.config().data_dir).read_exact_at(&mut vec![0; 6 * size], 0).unwrap();
+        }
+        // The second consumer finds the damaged page in the cache.
+        for _ in 0..2 {
+            assert_eq!(bytes_before_error(&broker, size), 3 * size, "byte {byte}");
+        }
+    }
+}
+
+#[test]
+fn a_page_that_another_program_has_loaded_is_verified_within_a_minute() {
+    let (broker, clock) = by_hand();
+    let size = fill(&mut broker.connect(), 3);
+    segment(&broker.config().data_dir).write_all_at(&[0xff], size as u64 + 200_000).unwrap();
+    clock.advance(60_000);
+    eventually("the damage is noticed", || (fetch(&mut broker.connect(), 0, ALL).records.len() == size).then_some(()));
+}
+
+#[test]
+fn an_answer_is_not_completed_if_its_records_come_back_changed_from_the_device() {
+    for (byte, can_sendfile) in [(7, true), (15, true), (200_000, true), (200_000, false)] {
+        let (broker, faults) = with_faults();
+        let size = fill(&mut broker.connect(), MANY);
+        let mut client = broker.connect();
+        begin(&broker, &mut client);
+        faults.set_all_cached(false);
+        flip(&broker, (MANY - 2) * size + byte);
+        if !can_sendfile {
+            faults.add(Rule::once(Operation::Read, ".log", DiskFault::Io));
+        }
+        let received = client.ended().received;
+        let promised = u32::from_be_bytes(received[..4].try_into().unwrap());
+        assert!(received.len() < 4 + promised as usize, "byte {byte}");
+        assert_eq!(bytes_before_error(&broker, size), (MANY - 2) * size, "byte {byte}");
+    }
 }
 
 #[test]

@@ -18,6 +18,7 @@ use crate::process::child::eventually;
 use crate::process::serve_among;
 use crate::raw::batch::Batch;
 use crate::raw::{Client, Sent, http, text};
+use crate::scrub::{flip_last_byte, remove};
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
@@ -104,6 +105,32 @@ fn prepare(mut client: Client, configs: &[(&str, &str)]) -> Client {
 fn with_manual_clock() -> (TestBroker, Clock) {
     let clock = Clock::manual(Batch::plain(1).timestamp);
     (TestBroker::on(|_| {}, |parts| parts.clock = clock.clone()), clock)
+}
+
+#[test]
+fn records_that_cannot_be_read_are_neither_delivered_nor_skipped() {
+    for is_lost in [true, false] {
+        let broker = TestBroker::start();
+        let mut client = broker.connect();
+        assert_eq!(client.create_topic_with("t", 1, &[("internal.segment.bytes", "100")]), 0);
+        let mut client = prepare(client, &[]);
+        (0..4).for_each(|_| assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0));
+        let (path, away) =
+            (broker.config().data_dir.join(format!("t-0/{:020}.log", 1)), broker.dir().path().join("away"));
+        std::fs::copy(&path, &away).unwrap();
+        if is_lost {
+            remove(&path)
+        } else {
+            flip_last_byte(&path)
+        }
+        let mut worker = Worker::join(client, "a");
+        assert_eq!(worker.fetch(10), [(0..=0, 1)]);
+        let sent = worker.send(&[(0..=0, ACCEPT)], 10, NO_WAIT);
+        let refused = worker.response(sent).responses.remove(0).partitions.remove(0);
+        assert_eq!((refused.error_code, refused.acquired_records.len()), (56, 0));
+        std::fs::copy(&away, &path).unwrap();
+        assert_eq!(worker.fetch(1), [(1..=1, 1)]);
+    }
 }
 
 #[test]

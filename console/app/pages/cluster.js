@@ -25,6 +25,7 @@ const Storage = (/** @type {NonNullable<T.Broker['storage']>} */ storage) => htm
   ['Free', storage.disk_free_bytes === null || !storage.disk_total_bytes ? 'unknown' : html`<span class="age"><span class=${storage.records_refused ? 'bad-text figure' : 'figure'}>${size(storage.disk_free_bytes)}</span><${Meter} share=${1 - storage.disk_free_bytes / storage.disk_total_bytes} late=${storage.records_refused} label="Disk used" /><span class="dim">of ${size(storage.disk_total_bytes)}</span></span>`, `below ${size(storage.low_free_bytes)} records are refused`],
   ['Records', size(storage.log_bytes) || 'unknown', html`in <code>${storage.data_dir}</code>`],
   storage.fsync_p99_ms !== null && ['A flush takes', `at most ${count(storage.fsync_p99_ms)} ms`, '99 of 100, since the start'],
+  ['Last scrub', storage.scrub_finished_unix_ms === null ? 'none yet' : `${lasting(now() - storage.scrub_finished_unix_ms)} ago`, storage.scrub_enabled ? 'reads all records to find damage' : html`turned off by <code>storage.scrub_interval_ms</code>`],
 ]} />`;
 
 /** @type {Record<string, string>} */

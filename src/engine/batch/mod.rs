@@ -33,6 +33,9 @@ pub const HEADER_BYTES: usize = 61;
 /// Bytes before the part that `batchLength` counts: base offset and the length itself.
 pub const LENGTH_PREFIX_BYTES: usize = 12;
 
+/// The checksum covers a batch from this byte on.
+pub const CHECKSUMMED_FROM: usize = 21;
+
 const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
 const LOG_APPEND_TIME: i16 = 1 << 3;
@@ -188,7 +191,7 @@ pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
 /// Returns the CRC-32C from the attributes to the end of the batch, or 0 if `batch` is too short.
 #[must_use]
 pub fn checksum(batch: &[u8]) -> u32 {
-    batch.get(21..).map_or(0, crc32c::crc32c)
+    batch.get(CHECKSUMMED_FROM..).map_or(0, crc32c::crc32c)
 }
 
 fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {

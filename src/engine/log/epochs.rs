@@ -1,5 +1,7 @@
 //! The formats of `leader-epoch-checkpoint` and `partition.metadata`.
 
+use std::ops::Range;
+
 use crate::engine::{Offset, TopicId};
 
 /// A log's leader epochs with their start offsets. Both are strictly increasing.
@@ -28,6 +30,14 @@ impl LeaderEpochs {
     #[must_use]
     pub fn latest(&self) -> Option<i32> {
         self.0.last().map(|(epoch, _)| *epoch)
+    }
+
+    /// Returns the epoch in which `offset` was written, and all offsets of that epoch.
+    #[must_use]
+    pub fn at(&self, offset: Offset) -> Option<(i32, Range<Offset>)> {
+        let after = self.0.partition_point(|(_, start)| *start <= offset);
+        let (epoch, start) = self.0.get(after.checked_sub(1)?)?;
+        Some((*epoch, *start..self.0.get(after).map_or(Offset::MAX, |(_, next)| *next)))
     }
 
     /// The entries, oldest first.

@@ -1,4 +1,4 @@
-//! The entries of the three index files, in Kafka's format, and a binary search over them.
+//! The entries of a segment's index files, and a binary search over them. All but `.gaps` have Kafka's format.
 
 use crate::engine::Offset;
 use crate::engine::partition::Aborted;
@@ -60,6 +60,48 @@ impl Entry for TimeEntry {
             timestamp: i64::from_be_bytes(field(bytes, 0)?),
             relative_offset: i32::from_be_bytes(field(bytes, 8)?),
         })
+    }
+}
+
+/// An entry of `.gaps`: a batch before which compaction has removed offsets. It is stored with a checksum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GapEntry {
+    /// First byte of the batch in the segment.
+    pub position: u32,
+    /// Base offset of the batch, minus the segment's base.
+    relative_offset: u32,
+}
+
+impl GapEntry {
+    /// Returns `None` if a segment at `base` cannot have that position or offset.
+    #[must_use]
+    pub fn new(base: Offset, position: u64, offset: Offset) -> Option<Self> {
+        Some(Self { position: position.try_into().ok()?, relative_offset: offset.checked_sub(base)?.try_into().ok()? })
+    }
+
+    #[must_use]
+    pub fn offset(&self, base: Offset) -> Offset {
+        base.saturating_add(i64::from(self.relative_offset))
+    }
+
+    fn checksum(self) -> u32 {
+        crc32c::crc32c_append(crc32c::crc32c(&self.position.to_be_bytes()), &self.relative_offset.to_be_bytes())
+    }
+}
+
+impl Entry for GapEntry {
+    const BYTES: usize = 12;
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        for value in [self.position, self.relative_offset, self.checksum()] {
+            out.extend_from_slice(&value.to_be_bytes());
+        }
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let value = |at| field(bytes, at).map(u32::from_be_bytes);
+        let entry = Self { position: value(0)?, relative_offset: value(4)? };
+        (entry.checksum() == value(8)?).then_some(entry)
     }
 }
 

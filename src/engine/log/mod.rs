@@ -11,6 +11,6 @@ pub mod timestamps;
 
 pub use epochs::LeaderEpochs;
 pub use incarnations::Incarnations;
-pub use index::{Entry, OffsetEntry, TimeEntry};
+pub use index::{Entry, GapEntry, OffsetEntry, TimeEntry};
 pub use retention::{Retention, SegmentSpan};
 pub use segments::{SegmentSettings, SegmentStats};

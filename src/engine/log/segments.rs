@@ -31,12 +31,15 @@ pub enum FileKind {
     TimeIndex,
     /// The aborted transactions. The file exists only if there are any.
     TransactionIndex,
+    /// Where compaction has removed offsets. Only a compacted segment has the file.
+    Gaps,
     /// The producer state just before the file's offset.
     Snapshot,
 }
 
 impl FileKind {
-    pub const ALL: [Self; 5] = [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TransactionIndex, Self::Snapshot];
+    pub const ALL: [Self; 6] =
+        [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TransactionIndex, Self::Gaps, Self::Snapshot];
 
     #[must_use]
     pub fn suffix(self) -> &'static str {
@@ -45,6 +48,7 @@ impl FileKind {
             Self::OffsetIndex => ".index",
             Self::TimeIndex => ".timeindex",
             Self::TransactionIndex => ".txnindex",
+            Self::Gaps => ".gaps",
             Self::Snapshot => ".snapshot",
         }
     }

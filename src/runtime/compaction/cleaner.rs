@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use super::{Job, JobStep};
@@ -15,14 +14,11 @@ use crate::engine::compaction::{Compaction, Need};
 use crate::engine::{PartitionId, TopicId};
 use crate::runtime::messages::Outgoing;
 use crate::runtime::partition::published::Availability;
-use crate::runtime::retention::SweepMessage;
 use crate::runtime::router::Router;
+use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
 use crate::store::StoreError;
 use crate::store::log::{PassLimits, estimate_need};
 use crate::store::space::SpaceLevel;
-
-/// Where the processor is scarce, the cleaner gets about a tenth of what a thread that serves clients gets.
-const NICENESS: i32 = 10;
 
 const STEP_BYTES: u64 = 256 << 10;
 
@@ -51,7 +47,7 @@ pub struct Cleaner {
     settings: CleanerSettings,
     clock: Clock,
     router: Arc<Router>,
-    messages: Receiver<SweepMessage>,
+    sleeper: Sleeper,
     /// The partitions whose last attempt failed.
     failed: BTreeMap<PartitionId, Retry>,
 }
@@ -71,26 +67,20 @@ struct Candidate {
     need: Need,
 }
 
-/// The broker is shutting down.
-struct Stopped;
-
 impl Cleaner {
     #[must_use]
-    pub fn new(settings: CleanerSettings, clock: Clock, router: Arc<Router>, messages: Receiver<SweepMessage>) -> Self {
-        Self { settings, clock, router, messages, failed: BTreeMap::new() }
+    pub fn new(settings: CleanerSettings, router: Arc<Router>, sleeper: Sleeper) -> Self {
+        Self { settings, clock: sleeper.clock(), router, sleeper, failed: BTreeMap::new() }
     }
 
     /// Runs until it receives `Stop`. The first sweep is one interval after `began_mono_ms`.
     pub fn run(mut self, began_mono_ms: i64) {
-        // On Linux this changes the calling thread only.
-        if let Err(error) = rustix::process::nice(NICENESS) {
-            tracing::debug!("compaction runs at normal priority: {error}");
-        }
+        lower_priority("compaction");
         let mut due_mono_ms = began_mono_ms.saturating_add(self.settings.interval_ms);
         // Segments are sealed at most once in an interval. A log that gets records with old timestamps is always
         // overdue, and would otherwise be read again without a pause.
         let mut roll_mono_ms = due_mono_ms;
-        while self.sleep_until(due_mono_ms).is_ok() {
+        while self.sleeper.sleep_until(due_mono_ms).is_ok() {
             let now_ms = self.clock.now().mono_ms;
             let may_roll = now_ms >= roll_mono_ms;
             if may_roll {
@@ -101,26 +91,6 @@ impl Cleaner {
                 Ok(false) => due_mono_ms = roll_mono_ms,
                 Err(Stopped) => return,
             }
-        }
-    }
-
-    fn sleep_until(&self, mono_ms: i64) -> Result<(), Stopped> {
-        self.pause(Some(Duration::ZERO))?;
-        while self.clock.now().mono_ms < mono_ms {
-            self.pause(self.clock.sleep_until(mono_ms))?;
-        }
-        Ok(())
-    }
-
-    /// Waits for a message, for at most `wait` if that is given.
-    fn pause(&self, wait: Option<Duration>) -> Result<(), Stopped> {
-        let message = match wait {
-            Some(wait) => self.messages.recv_timeout(wait),
-            None => self.messages.recv().map_err(RecvTimeoutError::from),
-        };
-        match message {
-            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => Err(Stopped),
-            Ok(SweepMessage::Wake | SweepMessage::Now) | Err(RecvTimeoutError::Timeout) => Ok(()),
         }
     }
 
@@ -214,7 +184,7 @@ impl Cleaner {
                     self.rest(self.clock.exact().saturating_sub(step_began))?;
                 }
                 Ok(JobStep::Waiting) => {}
-                Ok(JobStep::Postponed) => self.pause(Some(PATIENCE))?,
+                Ok(JobStep::Postponed) => self.sleeper.pause(Some(PATIENCE))?,
                 Ok(JobStep::Swapped(before, after)) => {
                     router.metrics().segments_compacted(before, after);
                     (bytes_before, bytes_after) =
@@ -225,7 +195,7 @@ impl Cleaner {
                 Err(error) => return Ok(Err(error)),
             }
             let earned_ms = read_bytes.saturating_mul(1_000).checked_div(self.settings.bytes_per_second).unwrap_or(0);
-            self.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
+            self.sleeper.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
         }
         router.metrics().compaction_finished();
         let (dir, took) = (&candidate.name, self.clock.exact().saturating_sub(began));
@@ -240,7 +210,7 @@ impl Cleaner {
         if partitions.commits().transactions() == 0 || partitions.space().level() == SpaceLevel::Low {
             return Ok(());
         }
-        self.pause(Some(rest_after(worked, self.settings.busy_percent)))
+        self.sleeper.pause(Some(rest_after(worked, self.settings.busy_percent)))
     }
 
     /// Whether the partition still has the settings and the files that the job began with.

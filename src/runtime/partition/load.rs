@@ -25,8 +25,8 @@ use crate::store::disk::Disk;
 use crate::store::error::is_failed_read;
 use crate::store::journal::read_replayed_files;
 use crate::store::log::{
-    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
-    span_of, write_topic_id,
+    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, Scrub, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
+    end_of, span_of, write_topic_id,
 };
 
 /// Everything that is needed to open a partition.
@@ -240,6 +240,19 @@ impl PartitionSource {
         match found() {
             Ok(span) => Ok(span.map(|span| BackupFiles::new(self, span))),
             Err(error) => Err(format!("the files of {} cannot be read: {error}", self.dir.display())),
+        }
+    }
+
+    /// Prepares the scrub of an unopened partition. Returns `None` if it has no records, and fails if only opening it can
+    /// show where it ends.
+    pub(in crate::runtime) fn scrub(&self, starts: &Incarnations, from: Offset) -> Result<Option<Scrub>, StoreError> {
+        match end_of(&*self.disk, &self.dir, self.row.point)?.filter(|end| *end >= self.durable_end) {
+            Some(0) => Ok(None),
+            Some(_) => {
+                let starts = self.epochs(starts);
+                Scrub::of_unopened(Arc::clone(&self.disk), &self.dir, &self.open_options(&starts), from).map(Some)
+            }
+            None => Err(StoreError::Busy(format!("{}: the log is not recovered yet", self.dir.display()))),
         }
     }
 

@@ -85,7 +85,7 @@ impl Transfer {
     /// Whether the records were deleted meanwhile. They can still be sent, but their disk space is not free until then.
     #[must_use]
     pub fn is_deleted(&self) -> bool {
-        self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from) || source.extent.is_replaced())
+        self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from) || source.extent.is_removed())
     }
 
     /// Sends as much as the socket accepts now, which may be nothing. This runs on another thread, because `sendfile`

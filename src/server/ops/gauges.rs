@@ -37,8 +37,12 @@ impl Ops {
         if let Err(error) = metrics.set_stable_lag(totals.lags.into_iter().collect()) {
             tracing::warn!(%error, "cannot export the lag of last stable offsets");
         }
-        let damaged = broker.router().partitions.damaged();
-        metrics.set_partitions_offline(i64::try_from(damaged).unwrap_or(i64::MAX));
+        let damaged = broker.router().partitions.damaged_parts();
+        metrics.set_partitions_offline(i64::try_from(damaged.len()).unwrap_or(i64::MAX));
+        let name = |part: PartitionId| catalog.part(part).map(|(topic, index)| (topic.name.clone(), index));
+        if let Err(error) = metrics.set_damaged_partitions(&damaged.into_iter().filter_map(name).collect::<Vec<_>>()) {
+            tracing::warn!(%error, "cannot export the damaged partitions");
+        }
         let (sessions, evicted) = broker.fetch_session_counts();
         metrics.set_fetch_sessions(to_u64(sessions), evicted);
     }

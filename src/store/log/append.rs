@@ -197,6 +197,15 @@ impl Log {
 
     /// Updates the state in memory after all writes have succeeded.
     fn commit(&mut self, plan: AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
+        // Readers compare a batch with the epochs, so those come first.
+        {
+            let mut epochs = self.shared.epochs.write();
+            for header in &plan.headers {
+                if epochs.record(header.leader_epoch, header.base_offset) {
+                    self.epochs_file = FileState::Changed;
+                }
+            }
+        }
         let before = self.shared.segments();
         let rolled = !created.is_empty();
         if rolled {
@@ -215,14 +224,6 @@ impl Log {
             written = written.saturating_add(run.stats.bytes.saturating_sub(run.position));
             self.grow(run);
         }
-        {
-            let mut epochs = self.shared.epochs.write();
-            for header in &plan.headers {
-                if epochs.record(header.leader_epoch, header.base_offset) {
-                    self.epochs_file = FileState::Changed;
-                }
-            }
-        }
         self.next_offset = plan.headers.last().map_or(self.next_offset, Header::next_offset);
         self.unverified_bytes = self.unverified_bytes.saturating_add(written);
         Appended { next_offset: self.next_offset, bytes: written, rolled }
@@ -232,6 +233,7 @@ impl Log {
         run.offsets.into_iter().for_each(|entry| self.active.offsets.push(entry));
         run.times.into_iter().for_each(|entry| self.active.times.push(entry));
         self.active.set_largest(run.stats.largest);
+        self.active.checked.add_written(run.position..run.stats.bytes);
         self.active.set_bytes(run.stats.bytes);
         self.stats = Some(run.stats);
     }

@@ -1,13 +1,20 @@
 //! Zero-copy reads: long runs of batches stay in their file until they are sent.
+//!
+//! A run is verified before it is selected, unless [`Checked`](super::checked::Checked) remembers it. If any of it comes
+//! from the device after that, it is verified again before its last byte is sent. No client uses an incomplete response.
 
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use crate::engine::Offset;
+use crate::engine::batch::Header;
 use crate::store::StoreError;
 use crate::store::disk::File;
-use crate::store::log::segment::{Handle, Segment, path_text};
+use crate::store::log::chain::{Chain, Next};
+use crate::store::log::checked::Generation;
+use crate::store::log::index_file::Lookup;
+use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome};
 
@@ -26,12 +33,16 @@ const WIDE_BYTES: usize = 128 << 10;
 /// After a miss in the page cache, this many bytes are copied. Jumping from header to header would defeat read-ahead.
 const COLD_BYTES: u64 = 256 << 20;
 
-/// Whole batches of one segment whose headers were checked. It keeps the file open, so it outlasts the file's removal.
+/// Whole batches of one segment that were verified. It keeps the file open, so it outlasts the file's removal.
 pub struct Extent {
     reader: LogReader,
     segment: Arc<Segment>,
     file: Arc<dyn File>,
     pos: u64,
+    /// The batches are known to be sound for as long as the segment has this generation.
+    verified_in: Generation,
+    /// See [`add_header`].
+    headers_sum: u32,
     /// The length of the batches.
     pub bytes: usize,
     /// The offset after the last batch.
@@ -55,52 +66,55 @@ impl From<ReadOutcome> for Selection {
 impl LogReader {
     /// Works like [`read`](Self::read), but leaves a long run of batches in its file if the run is in the page cache.
     pub fn select(&self, request: &LogRead) -> Result<Selection, StoreError> {
-        self.at_first_batch(request, |segment, pos| {
-            match self.extent(segment, pos, request).inspect_err(|error| self.record_failure(error))? {
-                Some(selection) => Ok(selection),
-                None => self.read_from(segment, pos, request).map(Selection::Read),
+        self.at_first_batch(request, |mut chain| {
+            let start = (chain.pos, chain.reached);
+            if let Some(selection) = self.extent(&mut chain, request)? {
+                return Ok(selection);
             }
+            (chain.pos, chain.reached) = start;
+            self.read_from(chain, request).map(Selection::Read)
         })
     }
 
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
-    fn extent(&self, segment: &Arc<Segment>, pos: u64, request: &LogRead) -> Result<Option<Selection>, StoreError> {
+    fn extent(&self, chain: &mut Chain, request: &LogRead) -> Result<Option<Selection>, StoreError> {
+        let (segment, pos) = (&chain.segment, chain.pos);
         let least_end = pos.saturating_add(as_u64(MIN_EXTENT_BYTES));
         if request.max_bytes < MIN_EXTENT_BYTES
             || segment.bytes() < least_end
             || self.end_of_limit(segment, request)? < least_end
+            || self.shared.hints.lock().must_copy(segment.id(), pos)
         {
             return Ok(None);
         }
-        if self.shared.hints.lock().must_copy(segment.id(), pos) {
-            return Ok(None);
-        }
-        let Handle::File(file) = segment.handle(request.mode)? else { return Ok(None) };
-        let may_wait = request.mode == ReadMode::Block && !file.supports_nowait();
-        let mode = if may_wait { ReadMode::Block } else { ReadMode::NoWait };
-        let mut window = Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).mode(mode);
-        let cold = || {
-            if !file.supports_nowait() {
-                return Ok(Some(ReadOutcome::WouldBlock.into()));
+        let (checked_end, verified_in) = segment.checked.end_from(pos);
+        let may_wait = request.mode == ReadMode::Block && !chain.file.supports_nowait();
+        let mut window = chain.window(WIDE_BYTES).mode(if may_wait { ReadMode::Block } else { ReadMode::NoWait });
+        let run = match scan_run(chain, &mut window, checked_end, request) {
+            Ok(run) => run,
+            Err(error @ StoreError::Damaged(_)) => {
+                self.record_failure(&error);
+                return Ok(None);
             }
-            self.shared.hints.lock().cold = (segment.id(), pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
-            Ok(None)
+            Err(error) => return Err(error),
         };
-        let Some((bytes, next_offset)) = whole_batches(&mut window, pos, request)? else {
-            return cold();
-        };
-        if bytes < MIN_EXTENT_BYTES {
-            return Ok(None);
+        let (segment, file) = (Arc::clone(&chain.segment), Arc::clone(&chain.file));
+        match run {
+            Run::Sound { bytes, headers_sum } => {
+                segment.checked.add_verified(pos..chain.pos, verified_in);
+                self.shared.hints.lock().record(segment.id(), chain.reached, chain.pos);
+                let (reader, next_offset) = (self.clone(), chain.reached);
+                let extent = Extent { reader, segment, file, pos, verified_in, headers_sum, bytes, next_offset };
+                Ok(Some(Selection::Extent(extent)))
+            }
+            Run::Short => Ok(None),
+            Run::Cold if file.supports_nowait() => {
+                let cold = pos..pos.saturating_add(COLD_BYTES).min(segment.bytes());
+                self.shared.hints.lock().cold = (segment.id(), cold);
+                Ok(None)
+            }
+            Run::Cold | Run::Unverified => Ok(Some(ReadOutcome::WouldBlock.into())),
         }
-        let end = pos.saturating_add(as_u64(bytes));
-        match window.view(end.saturating_sub(1), 1)? {
-            View::Bytes(_) => {}
-            View::Short => return Ok(None),
-            View::WouldBlock => return cold(),
-        }
-        self.shared.hints.lock().record(segment.id(), next_offset, end);
-        let (reader, segment) = (self.clone(), Arc::clone(segment));
-        Ok(Some(Selection::Extent(Extent { reader, segment, file, pos, bytes, next_offset })))
     }
 
     fn record_failure(&self, error: &StoreError) {
@@ -110,58 +124,121 @@ impl LogReader {
     }
 }
 
-/// Returns the length of the valid batches from `start` that fit the request, and the offset after them. Returns `None`
-/// if a header is not cached.
-fn whole_batches(window: &mut Window, start: u64, request: &LogRead) -> Result<Option<(usize, Offset)>, StoreError> {
-    let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, request.from, 0_usize);
+/// The batches that fit a request.
+enum Run {
+    Sound {
+        bytes: usize,
+        headers_sum: u32,
+    },
+    /// They are too few to be worth sending from the file.
+    Short,
+    /// They are not all in the page cache.
+    Cold,
+    /// They must be verified, which takes too long for a caller that may not wait.
+    Unverified,
+}
+
+/// Passes the batches that fit the request. The checksums of those up to `checked_end` are not verified again.
+fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &LogRead) -> Result<Run, StoreError> {
+    let (mut bytes, mut headers_sum, mut small_bytes) = (0_usize, 0_u32, 0_usize);
     loop {
-        let pos = start.saturating_add(as_u64(bytes));
-        window.set_capacity(small_bytes.saturating_mul(2).clamp(NARROW_BYTES, WIDE_BYTES));
-        let (header, size) = match window.walk(pos)? {
-            Walked::Batch(header, size) => (header, size),
-            Walked::End | Walked::Flawed(_) => break,
-            Walked::WouldBlock => return Ok(None),
+        let is_checked = chain.pos < checked_end;
+        let reads_all = !is_checked && request.mode == ReadMode::Block;
+        let capacity = if reads_all { WIDE_BYTES } else { small_bytes.saturating_mul(2) };
+        window.set_capacity(capacity.clamp(NARROW_BYTES, WIDE_BYTES));
+        let (header, size) = match chain.next(window)? {
+            Next::Batch(header, size) => (header, size),
+            Next::End => break,
+            Next::WouldBlock => return Ok(Run::Cold),
         };
         let fits = bytes.saturating_add(size) <= request.max_bytes || (bytes == 0 && request.at_least_one);
         if !fits || header.last_offset() >= request.limit {
             break;
         }
+        if chain.pos.saturating_add(as_u64(size)) > checked_end {
+            if request.mode == ReadMode::NoWait {
+                return Ok(Run::Unverified);
+            }
+            if chain.verify(window, &header, size)? == Lookup::WouldBlock {
+                return Ok(Run::Cold);
+            }
+        }
         small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };
-        (bytes, next_offset) = (bytes.saturating_add(size), header.next_offset());
+        (bytes, headers_sum) = (bytes.saturating_add(size), add_header(headers_sum, &header));
+        chain.pass(&header, size);
     }
-    Ok(Some((bytes, next_offset)))
+    if bytes < MIN_EXTENT_BYTES {
+        return Ok(Run::Short);
+    }
+    Ok(match window.view(chain.pos.saturating_sub(1), 1)? {
+        View::Bytes(_) => Run::Sound { bytes, headers_sum },
+        View::Short => Run::Short,
+        View::WouldBlock => Run::Cold,
+    })
+}
+
+/// Extends a checksum by the fields that a batch's own leaves out.
+fn add_header(sum: u32, header: &Header) -> u32 {
+    let sum = crc32c::crc32c_append(sum, &header.base_offset.to_be_bytes());
+    crc32c::crc32c_append(sum, &header.leader_epoch.to_be_bytes())
 }
 
 impl Extent {
-    /// Whether compaction has replaced the file, which is then open only for its readers.
+    /// Whether the file has left the log, and is open only for its readers.
     #[must_use]
-    pub fn is_replaced(&self) -> bool {
-        self.segment.is_replaced()
+    pub fn is_removed(&self) -> bool {
+        self.segment.is_removed()
     }
 
     /// Sends as much as the socket accepts, after skipping `skip` bytes. It may wait for the device.
     pub fn send_to(&self, socket: BorrowedFd<'_>, skip: usize) -> io::Result<usize> {
-        self.file.send_to(socket, self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip))
+        let (pos, left) = (self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip));
+        if left == 1 {
+            // Reading the last byte finds out whether its page is still cached, and verifies the batches if necessary.
+            self.read(skip, 1, ReadMode::Block).map_err(io::Error::other)?;
+        }
+        let len = if left > 1 { left - 1 } else { left };
+        self.segment.checked.watch(&*self.file, || self.file.send_to(socket, pos, len))
     }
 
-    /// Reads up to `most` bytes after skipping `skip`. The result is empty only if a non-blocking read finds nothing
-    /// cached. Fails with `Damaged` if the file is unreadable or has shrunk.
+    /// Reads up to `most` bytes after skipping `skip`. The result is empty only if a non-blocking read would have to
+    /// wait. Fails with `Damaged` if the file is unreadable or has shrunk, and before the last byte if it has changed.
     pub fn read(&self, skip: usize, most: usize, mode: ReadMode) -> Result<Vec<u8>, StoreError> {
-        let pos = self.pos.saturating_add(as_u64(skip));
+        self.read_verified(skip, most, mode).inspect_err(|error| self.reader.record_failure(error))
+    }
+
+    fn read_verified(&self, skip: usize, most: usize, mode: ReadMode) -> Result<Vec<u8>, StoreError> {
+        let (segment, pos) = (&self.segment, self.pos.saturating_add(as_u64(skip)));
         let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];
-        let read = match mode {
-            ReadMode::Block => self.file.read_at(&mut bytes, pos),
-            ReadMode::NoWait => self.file.read_at_nowait(&mut bytes, pos).map(Option::unwrap_or_default),
-        };
-        let error = match read {
-            Ok(0) if mode == ReadMode::Block => self.segment.damaged(pos, "the file ends within a batch"),
-            Ok(read) => {
-                bytes.truncate(read);
-                return Ok(bytes);
+        let read = segment
+            .checked
+            .read(&*self.file, &mut bytes, pos, mode)
+            .map_err(|error| StoreError::from_read(&format!("{} at byte {pos}", path_text(&segment.path())), &error))?;
+        bytes.truncate(read.unwrap_or(0));
+        if bytes.is_empty() && mode == ReadMode::Block {
+            return Err(segment.damaged(pos, "the file ends within a batch"));
+        }
+        if skip.saturating_add(bytes.len()) == self.bytes && segment.checked.generation() != self.verified_in {
+            match mode {
+                ReadMode::NoWait => bytes.clear(),
+                ReadMode::Block => self.verify_again()?,
             }
-            Err(error) => StoreError::from_read(&format!("{} at byte {pos}", path_text(&self.segment.path())), &error),
-        };
-        self.reader.record_failure(&error);
-        Err(error)
+        }
+        Ok(bytes)
+    }
+
+    /// Verifies the batches as they are in the page cache now, which is how they were sent.
+    fn verify_again(&self) -> Result<(), StoreError> {
+        let mut window = self.segment.window_on(Arc::clone(&self.file), WIDE_BYTES);
+        let (mut pos, end, mut headers_sum) = (self.pos, self.pos.saturating_add(as_u64(self.bytes)), 0_u32);
+        while pos < end {
+            let Walked::Batch(header, size) = window.walk(pos)? else { break };
+            window.verify(pos, &header, size)?;
+            (pos, headers_sum) = (pos.saturating_add(as_u64(size)), add_header(headers_sum, &header));
+        }
+        if (pos, headers_sum) == (end, self.headers_sum) {
+            return Ok(());
+        }
+        Err(self.segment.damaged(self.pos, &format!("a batch header before byte {end} has changed")))
     }
 }

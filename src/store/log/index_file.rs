@@ -2,8 +2,12 @@
 //!
 //! The file changes only when the log's owner flushes it, and then it either grows or is replaced by a rename. Opening
 //! a log discards entries only in memory, because readers from before a reload may still be using the file.
+//!
+//! Kafka's formats have no checksum. Where a wrong entry would go unnoticed, the index keeps checksums in memory and
+//! verifies every entry that it reads from the file.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::PathBuf;
 
 use parking_lot::{Mutex, RwLock};
@@ -29,6 +33,8 @@ struct State<E> {
     written: Written<E>,
     file: FileTail,
     tail: Vec<E>,
+    /// The CRC-32C of the file up to the end of each chunk of valid entries. The last chunk may be incomplete.
+    sums: Option<Vec<u32>>,
 }
 
 /// Whether the file has more bytes than its valid entries.
@@ -62,6 +68,54 @@ pub(super) type Around<E> = (Option<E>, Option<E>);
 /// Validates an entry, given its predecessor.
 pub(super) type EntryCheck<'a, E> = dyn FnMut(Option<&E>, &E) -> Result<bool, StoreError> + 'a;
 
+/// The checksums of an index file, collected while it is read from the front.
+pub(super) struct Summed<E> {
+    pub(super) count: u64,
+    last: Option<E>,
+    sums: Vec<u32>,
+}
+
+impl<E: Entry> Summed<E> {
+    pub(super) fn new() -> Self {
+        Self { count: 0, last: None, sums: Vec::new() }
+    }
+
+    pub(super) fn add(&mut self, entry: E) {
+        extend_sums(&mut self.sums, self.count, &[entry]);
+        (self.count, self.last) = (self.count.saturating_add(1), Some(entry));
+    }
+
+    /// The checksum of all entries so far.
+    pub(super) fn sum(&self) -> u32 {
+        self.sums.last().copied().unwrap_or(0)
+    }
+}
+
+/// Adds `entries` to the checksums of the first `count` entries.
+fn extend_sums<E: Entry>(sums: &mut Vec<u32>, count: u64, entries: &[E]) {
+    for (at, entry) in (count..).zip(entries) {
+        let sum = add_to_sum(sums.last().copied().unwrap_or(0), std::slice::from_ref(entry));
+        if !at.is_multiple_of(CHUNK_ENTRIES) {
+            sums.pop();
+        }
+        sums.push(sum);
+    }
+}
+
+fn add_to_sum<E: Entry>(sum: u32, entries: &[E]) -> u32 {
+    let mut bytes = Vec::with_capacity(entries.len().saturating_mul(E::BYTES));
+    entries.iter().for_each(|entry| entry.encode(&mut bytes));
+    crc32c::crc32c_append(sum, &bytes)
+}
+
+impl<E> State<E> {
+    /// Discards all entries in the file.
+    fn restart(&mut self, file: FileTail, tail: Vec<E>) {
+        let sums = self.sums.as_ref().map(|_| Vec::new());
+        *self = Self { written: Written::Known { count: 0, last: None }, file, tail, sums };
+    }
+}
+
 impl<E: Entry> IndexFile<E> {
     /// Creates an index that has no file yet.
     pub(super) fn empty(path: PathBuf) -> Self {
@@ -76,9 +130,30 @@ impl<E: Entry> IndexFile<E> {
     fn with(path: PathBuf, written: Written<E>) -> Self {
         Self {
             path,
-            state: RwLock::new(State { written, file: FileTail::Clean, tail: Vec::new() }),
+            state: RwLock::new(State { written, file: FileTail::Clean, tail: Vec::new(), sums: None }),
             writing: Mutex::new(()),
         }
+    }
+
+    /// Makes an index that has no file yet keep checksums.
+    pub(super) fn with_checksums(self) -> Self {
+        self.state.write().sums = Some(Vec::new());
+        self
+    }
+
+    /// Makes an index whose file is unread keep checksums. `file` is its verified content.
+    pub(super) fn adopt(&self, file: &Summed<E>) {
+        let mut state = self.state.write();
+        if let Written::Unknown = state.written {
+            state.written = Written::Known { count: file.count, last: file.last };
+            state.sums = Some(file.sums.clone());
+        }
+    }
+
+    /// Returns the number of valid entries in the file, and their checksum if the index keeps one.
+    pub(super) fn stored(&self, disk: &dyn Disk) -> Result<(u64, Option<u32>), StoreError> {
+        let (count, _) = self.written(disk)?;
+        Ok((count, self.state.read().sums.as_ref().map(|sums| sums.last().copied().unwrap_or(0))))
     }
 
     pub(super) fn push(&self, entry: E) {
@@ -169,21 +244,40 @@ impl<E: Entry> IndexFile<E> {
         take: &mut dyn FnMut(E) -> bool,
     ) -> Result<bool, StoreError> {
         let (count, _) = self.written(disk)?;
+        // Both are taken before the file is opened, so that it has these entries even if a flush replaces it.
+        let (count, sums) = match &*self.state.read() {
+            State { written: Written::Known { count, .. }, sums, .. } => (*count, sums.clone()),
+            State { written: Written::Unknown, .. } => (count, None),
+        };
         if count == 0 {
             return Ok(true);
         }
         let file = self.open(disk)?;
-        let mut at = partition_point(count, |at| Ok::<_, StoreError>(skips(&self.entry(&*file, at)?)))?;
+        let first = partition_point(count, |at| Ok::<_, StoreError>(skips(&self.entry(&*file, at)?)))?;
+        // The search is unverified. If a damaged entry has misled it, that entry is the first or the one before.
+        let mut at = first.saturating_sub(1) / CHUNK_ENTRIES * CHUNK_ENTRIES;
         while at < count {
-            let chunk = self.entries(&*file, at, CHUNK_ENTRIES.min(count - at))?;
-            at = at.saturating_add(as_u64(chunk.len()));
-            for entry in chunk {
-                if !take(entry) {
+            for entry in self.chunk(&*file, at..count, sums.as_deref())? {
+                if at >= first && !take(entry) {
                     return Ok(false);
                 }
+                at = at.saturating_add(1);
             }
         }
         Ok(true)
+    }
+
+    /// Reads and verifies the first chunk of these entries.
+    fn chunk(&self, file: &dyn File, rest: Range<u64>, sums: Option<&[u32]>) -> Result<Vec<E>, StoreError> {
+        let entries = self.entries(file, rest.start, CHUNK_ENTRIES.min(rest.end - rest.start))?;
+        let Some(sums) = sums else { return Ok(entries) };
+        let number = usize::try_from(rest.start / CHUNK_ENTRIES).unwrap_or(usize::MAX);
+        let before = number.checked_sub(1).and_then(|before| sums.get(before)).copied().unwrap_or(0);
+        if sums.get(number) == Some(&add_to_sum(before, &entries)) {
+            return Ok(entries);
+        }
+        let (path, pos) = (self.path.display(), Self::position(rest.start));
+        Err(StoreError::Damaged(format!("{path} at byte {pos}: the entries have changed; a restart rebuilds them")))
     }
 
     /// Moves the entries that satisfy `ready` from the front of the tail into the file, drops stale bytes, and flushes.
@@ -213,6 +307,7 @@ impl<E: Entry> IndexFile<E> {
         file.sync_data().map_err(|error| StoreError::from_sync(&self.path.display().to_string(), &error))?;
         let mut state = self.state.write();
         state.tail.drain(..moving.len());
+        state.sums.iter_mut().for_each(|sums| extend_sums(sums, count, &moving));
         state.written = Written::Known { count: count.saturating_add(as_u64(moving.len())), last: Some(last) };
         Ok(created)
     }
@@ -233,6 +328,7 @@ impl<E: Entry> IndexFile<E> {
         })?;
         let mut state = self.state.write();
         state.tail.drain(..moving.len());
+        state.sums.iter_mut().for_each(|sums| extend_sums(sums, count, moving));
         let count = count.saturating_add(as_u64(moving.len()));
         state.written = Written::Known { count, last: moving.last().copied().or(last) };
         state.file = FileTail::Clean;
@@ -272,8 +368,21 @@ impl<E: Entry> IndexFile<E> {
             }
         }
         let file = if Self::position(kept) == size { FileTail::Clean } else { FileTail::Stale };
-        *self.state.write() = State { written: Written::Known { count: kept, last }, file, tail: Vec::new() };
+        let sums = self.sums_up_to(disk, kept)?;
+        *self.state.write() = State { written: Written::Known { count: kept, last }, file, tail: Vec::new(), sums };
         Ok(())
+    }
+
+    /// Returns the checksums for the first `count` entries, if the index keeps any.
+    fn sums_up_to(&self, disk: &dyn Disk, count: u64) -> Result<Option<Vec<u32>>, StoreError> {
+        let Some(mut sums) = self.state.read().sums.clone() else { return Ok(None) };
+        let whole = count / CHUNK_ENTRIES * CHUNK_ENTRIES;
+        sums.truncate(usize::try_from(count / CHUNK_ENTRIES).unwrap_or(usize::MAX));
+        if whole < count {
+            let rest = self.entries(&*self.open(disk)?, whole, count - whole)?;
+            extend_sums(&mut sums, whole, &rest);
+        }
+        Ok(Some(sums))
     }
 
     /// Whether the index is known to use no entries from its file.
@@ -291,7 +400,7 @@ impl<E: Entry> IndexFile<E> {
     pub(super) fn replace(&self, disk: &dyn Disk, entries: Vec<E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         let file = if self.size(disk)? == 0 { FileTail::Clean } else { FileTail::Stale };
-        *self.state.write() = State { written: Written::Known { count: 0, last: None }, file, tail: entries };
+        self.state.write().restart(file, entries);
         Ok(())
     }
 
@@ -299,8 +408,7 @@ impl<E: Entry> IndexFile<E> {
     pub(super) fn remove(&self, disk: &dyn Disk) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         super::segment::remove_if_there(disk, &self.path)?;
-        let written = Written::Known { count: 0, last: None };
-        *self.state.write() = State { written, file: FileTail::Clean, tail: Vec::new() };
+        self.state.write().restart(FileTail::Clean, Vec::new());
         Ok(())
     }
 

@@ -6,12 +6,16 @@
 //! successor, which is unrelated to the seal of a transaction.
 
 mod append;
+mod chain;
+mod checked;
 mod checkpoint;
 mod compaction;
 mod continuity;
 mod directory;
 mod extent;
+mod gaps;
 mod index_file;
+mod locate;
 mod open;
 mod placement;
 mod reached;
@@ -21,6 +25,7 @@ mod redo;
 mod replay;
 mod retention;
 mod salvage;
+mod scrub;
 mod segment;
 mod span;
 mod tail;
@@ -54,6 +59,7 @@ pub use redo::Redo;
 pub use replay::Replay;
 pub use retention::{DroppedSegments, FilesLeft, bytes_of, end_of, may_expire};
 pub use salvage::Salvaged;
+pub use scrub::Scrub;
 pub use span::{LogSpan, TxnIndexCopies, span_of};
 pub use timestamps::{TimestampOffset, TimestampSearch};
 pub use txn_indexes::COUNTS_FILE;
@@ -94,6 +100,18 @@ struct SharedLog {
 }
 
 impl SharedLog {
+    /// Returns a reader of files that no [`Log`] owns.
+    fn read_only(found: open::LogFiles, epochs: LeaderEpochs, progress: Progress) -> LogReader {
+        LogReader::new(Arc::new(Self {
+            location: found.location,
+            segments: RwLock::new(Arc::new(found.segments)),
+            epochs: RwLock::new(epochs),
+            hints: Mutex::default(),
+            progress: Mutex::new(progress),
+            gate: SwapGate::default(),
+        }))
+    }
+
     fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
         Arc::clone(&self.segments.read())
     }

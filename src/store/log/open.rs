@@ -275,7 +275,10 @@ impl DirListing {
                 Some((base, FileKind::Log)) => {
                     found.bases.insert(base);
                 }
-                Some((base, kind @ (FileKind::OffsetIndex | FileKind::TimeIndex | FileKind::TransactionIndex))) => {
+                Some((
+                    base,
+                    kind @ (FileKind::OffsetIndex | FileKind::TimeIndex | FileKind::TransactionIndex | FileKind::Gaps),
+                )) => {
                     found.others.push((base, kind));
                 }
                 Some((_, FileKind::Snapshot)) => {}

@@ -9,22 +9,20 @@ use crate::engine::Offset;
 use crate::engine::batch::{HEADER_BYTES, Header, marker};
 use crate::engine::log::OffsetEntry;
 use crate::engine::log::outline::BatchHead;
-use crate::engine::log::scan::check_shape;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
+use crate::store::log::chain::{Chain, Next};
 use crate::store::log::index_file::Lookup;
-use crate::store::log::segment::{Handle, Segment, SegmentId, path_text};
-use crate::store::log::window::{View, Walked, Window, as_u64};
+use crate::store::log::locate::Located;
+use crate::store::log::segment::{Segment, SegmentId, WALK_BYTES, path_text};
+use crate::store::log::window::{View, as_u64};
 use crate::store::log::{ReadMode, SharedLog};
-
-/// The buffer size for finding the first batch of a read.
-const LOCATE_BYTES: usize = 8 * 1024;
 
 /// The buffer size for collecting headers. It is small because most of a large batch is skipped.
 const HEADS_BYTES: usize = 2 * 1024;
 
-/// A longer search in a sealed segment means that its index has lost entries.
-const SUSPICIOUS_WALK_BYTES: u64 = 4 * 1024 * 1024;
+/// A longer first batch is verified before memory is reserved for it, because its length may be damaged.
+const PLAUSIBLE_BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 /// The number of cached positions. Each sequential consumer needs about one.
 const HINTS: usize = 16;
@@ -71,19 +69,11 @@ pub enum ReadOutcome {
 /// * Compaction: `compaction_need` and `layout` (`compaction/`).
 /// * Size and age: `bytes`, `segment_count` and `expired` (`retention.rs`).
 ///
-/// The groups are independent of each other.
+/// The groups are independent of each other. A read returns only verified batches (`chain.rs`). It stops before a damaged
+/// one, and fails if that is its first.
 #[derive(Clone)]
 pub struct LogReader {
     pub(super) shared: Arc<SharedLog>,
-}
-
-enum Located {
-    At(u64),
-    /// The segment ends before the offset.
-    Beyond,
-    WouldBlock,
-    /// The expected batch is not at this position, so the index is wrong or the segment is damaged.
-    BadPosition(u64),
 }
 
 impl LogReader {
@@ -103,6 +93,12 @@ impl LogReader {
         self.shared.segments().iter().rev().skip(1).for_each(|segment| segment.close_file());
     }
 
+    /// Makes the next reads verify their batches again. The broker cannot see another program load a page from the
+    /// device.
+    pub fn forget_checks(&self) {
+        self.shared.segments().iter().for_each(|segment| segment.checked.forget());
+    }
+
     /// The base offset of the oldest segment. The log start may be higher.
     #[must_use]
     pub fn first_base(&self) -> Offset {
@@ -117,14 +113,14 @@ impl LogReader {
 
     /// Reads whole batches, beginning with the one that holds `from`, from one segment.
     pub fn read(&self, request: &LogRead) -> Result<ReadOutcome, StoreError> {
-        self.at_first_batch(request, |segment, pos| self.read_from(segment, pos, request))
+        self.at_first_batch(request, |chain| self.read_from(chain, request))
     }
 
     /// Calls `take` with the position of the first requested batch, if there is one.
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
         request: &LogRead,
-        take: impl Fn(&Arc<Segment>, u64) -> Result<T, StoreError>,
+        take: impl Fn(Chain) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         self.steady(request.mode, || ReadOutcome::WouldBlock.into(), || self.find_first_batch(request, &take))
     }
@@ -132,7 +128,7 @@ impl LogReader {
     fn find_first_batch<T: From<ReadOutcome>>(
         &self,
         request: &LogRead,
-        take: impl Fn(&Arc<Segment>, u64) -> Result<T, StoreError>,
+        take: impl Fn(Chain) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         if request.from >= request.limit {
             return Ok(empty_read(request.from).into());
@@ -142,46 +138,45 @@ impl LogReader {
             return Ok(ReadOutcome::Gone.into());
         };
         for (at, segment) in segments.iter().enumerate().skip(first) {
-            let sealed = at.saturating_add(1) < segments.len();
             if segment.base >= request.limit {
                 break;
             }
-            let pos = match self.locate(segment, request, sealed)? {
-                Located::At(pos) => pos,
+            let end = segments.get(at.saturating_add(1)).map(|next| next.base);
+            let mut chain = match self.locate(segment, end, request.from, request.mode)? {
+                Located::At(chain) => chain,
                 Located::Beyond => continue,
                 Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
-                Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
+                Located::Gone => return Ok(ReadOutcome::Gone.into()),
             };
-            if segments.get(at.saturating_add(1)).is_some_and(|next| next.base < request.limit) {
-                match self.is_emptied(segment, pos, request.mode)? {
-                    Lookup::Found(true) => continue,
-                    Lookup::Found(false) => {}
-                    Lookup::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
-                }
+            if end.is_none_or(|end| end >= request.limit) || !self.is_emptied(&mut chain) {
+                return take(chain);
             }
-            return take(segment, pos);
         }
-        let gone = segments.get(first).is_some_and(|segment| self.is_removed(segment));
-        Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(request.from) }))
+        let is_gone = segments.get(first).is_some_and(|segment| segment.is_removed());
+        Ok(T::from(if is_gone { ReadOutcome::Gone } else { empty_read(request.from) }))
     }
 
-    /// Whether compaction has left only empty batches from `pos` on. They are skipped if more follows, because librdkafka
+    /// Whether compaction has left only empty batches from here on. They are skipped if more follows, because librdkafka
     /// takes a response without records for a sign that its buffer is too small, and fails after ten of them.
-    fn is_emptied(&self, segment: &Segment, mut pos: u64, mode: ReadMode) -> Result<Lookup<bool>, StoreError> {
-        if segment.base >= self.shared.progress.lock().gaps_end {
-            return Ok(Lookup::Found(false));
+    fn is_emptied(&self, chain: &mut Chain) -> bool {
+        if chain.segment.base >= self.shared.progress.lock().gaps_end {
+            return false;
         }
-        // The read that follows reports a missing file, a flawed batch, or a file that is not open yet.
-        let Handle::File(file) = segment.handle(mode)? else { return Ok(Lookup::Found(false)) };
-        let mut window = Window::new(file, segment.path(), segment.bytes(), HEADS_BYTES).mode(mode);
+        let (start, mut window) = ((chain.pos, chain.reached), chain.window(HEADS_BYTES));
         loop {
-            match window.walk(pos)? {
-                Walked::Batch(header, size) if header.count == 0 => pos = pos.saturating_add(as_u64(size)),
-                Walked::Batch(..) | Walked::Flawed(_) => return Ok(Lookup::Found(false)),
-                Walked::End => return Ok(Lookup::Found(true)),
-                Walked::WouldBlock => return Ok(Lookup::WouldBlock),
+            match chain.next(&mut window) {
+                Ok(Next::Batch(header, size))
+                    if header.count == 0 && chain.verify(&mut window, &header, size).is_ok() =>
+                {
+                    chain.pass(&header, size);
+                }
+                Ok(Next::End) => return true,
+                // The read that follows reports an error.
+                Ok(Next::Batch(..) | Next::WouldBlock) | Err(_) => break,
             }
         }
+        (chain.pos, chain.reached) = start;
+        false
     }
 
     /// Returns the producer id and first offset of each aborted transaction that overlaps `from..upper`, sorted by
@@ -234,15 +229,14 @@ impl LogReader {
     }
 
     /// Returns the headers of the first `most` batches that overlap `range`. It blocks. Segments that are removed
-    /// meanwhile are skipped, so the caller must check the log start afterward.
+    /// meanwhile are skipped, so the caller must check the log start afterward. Checksums are verified only for markers
+    /// and other short batches.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         self.steady(ReadMode::Block, Vec::new, || self.find_heads(range, most))
     }
 
     fn find_heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         let (from, limit) = (range.start, range.end);
-        let request =
-            LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let (mut heads, mut next) = (Vec::new(), from);
@@ -250,157 +244,65 @@ impl LogReader {
             if heads.len() >= most || next >= limit {
                 break;
             }
-            let mut pos = match self.locate(segment, &request, at.saturating_add(1) < segments.len())? {
-                Located::At(pos) => pos,
-                Located::Beyond | Located::WouldBlock => continue,
-                Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
-            };
-            let Handle::File(file) = segment.handle(ReadMode::Block)? else { continue };
-            let mut window = Window::new(file, segment.path(), segment.bytes(), HEADS_BYTES);
+            let end = segments.get(at.saturating_add(1)).map(|next| next.base);
+            let Located::At(mut chain) = self.locate(segment, end, from, ReadMode::Block)? else { continue };
+            let mut window = chain.window(HEADS_BYTES);
             while heads.len() < most && next < limit {
-                let (header, size) = match window.walk(pos)? {
-                    Walked::Batch(header, size) => (header, size),
-                    Walked::End | Walked::WouldBlock => break,
-                    Walked::Flawed(_) => return Err(segment.damaged(pos, "not a batch")),
-                };
-                let marker = match header.is_control().then(|| window.view(pos, size)).transpose()? {
+                let Next::Batch(header, size) = chain.next(&mut window)? else { break };
+                if header.is_control() || header.count == 0 || size <= HEADS_BYTES {
+                    chain.verify(&mut window, &header, size)?;
+                }
+                let marker = match header.is_control().then(|| window.view(chain.pos, size)).transpose()? {
                     Some(View::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
                     Some(View::Short | View::WouldBlock) | None => None,
                 };
                 heads.extend((header.base_offset < limit).then_some(BatchHead { header, marker }));
-                (pos, next) = (pos.saturating_add(as_u64(size)), header.next_offset());
+                chain.pass(&header, size);
+                next = chain.reached;
             }
         }
         Ok(heads)
     }
 
-    fn is_removed(&self, segment: &Arc<Segment>) -> bool {
-        self.shared.segments().first().is_none_or(|first| first.base > segment.base)
-    }
-
-    /// Finds the batch that holds the requested offset, or the first one after it.
-    fn locate(&self, segment: &Arc<Segment>, request: &LogRead, sealed: bool) -> Result<Located, StoreError> {
-        if let Some(pos) = self.shared.hints.lock().find(segment.id(), request.from) {
-            return Ok(if pos < segment.bytes() { Located::At(pos) } else { Located::Beyond });
-        }
-        let located = match self.indexed_start(segment, request)? {
-            Lookup::WouldBlock => return Ok(Located::WouldBlock),
-            Lookup::Found(0) => return self.walk_to(segment, 0, request, sealed),
-            Lookup::Found(start) => self.walk_to(segment, start, request, sealed)?,
-        };
-        match located {
-            Located::At(_) | Located::Beyond | Located::WouldBlock => Ok(located),
-            Located::BadPosition(_) if request.mode == ReadMode::NoWait => Ok(Located::WouldBlock),
-            // The index is only a hint, so the search restarts at the front. The active segment's index is not rebuilt
-            // until the segment is sealed.
-            Located::BadPosition(_) => {
-                if sealed {
-                    segment.rebuild_indexes()?;
-                }
-                self.walk_to(segment, 0, request, sealed)
-            }
-        }
-    }
-
-    fn indexed_start(&self, segment: &Arc<Segment>, request: &LogRead) -> Result<Lookup<u64>, StoreError> {
-        if request.from <= segment.base {
-            return Ok(Lookup::Found(0));
-        }
-        let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) <= request.from;
-        match segment.offsets.around(segment.disk(), &holds, request.mode) {
-            Ok(Lookup::Found((Some(entry), _))) => Ok(Lookup::Found(u64::try_from(entry.position).unwrap_or(0))),
-            Ok(Lookup::Found((None, _))) => Ok(Lookup::Found(0)),
-            Ok(Lookup::WouldBlock) => Ok(Lookup::WouldBlock),
-            // An unreadable index only costs a search from the front.
-            Err(StoreError::Damaged(_)) => Ok(Lookup::Found(0)),
-            Err(error) => Err(error),
-        }
-    }
-
-    fn walk_to(
-        &self,
-        segment: &Arc<Segment>,
-        start: u64,
-        request: &LogRead,
-        sealed: bool,
-    ) -> Result<Located, StoreError> {
-        let file = match segment.handle(request.mode)? {
-            Handle::File(file) => file,
-            Handle::WouldBlock => return Ok(Located::WouldBlock),
-            Handle::Gone => return Ok(Located::Beyond),
-        };
-        let mut window = Window::new(file, segment.path(), segment.bytes(), LOCATE_BYTES).mode(request.mode);
-        let mut pos = start;
-        loop {
-            let (header, size) = match window.walk(pos)? {
-                Walked::Batch(header, size) => (header, size),
-                // An index entry that points past the end must not make the reader skip the rest of the segment.
-                Walked::End if pos == start && start > 0 => return Ok(Located::BadPosition(pos)),
-                Walked::End => return Ok(Located::Beyond),
-                Walked::WouldBlock => return Ok(Located::WouldBlock),
-                Walked::Flawed(_) => return Ok(Located::BadPosition(pos)),
-            };
-            if pos == start && start > 0 && header.base_offset > request.from {
-                return Ok(Located::BadPosition(pos));
-            }
-            if header.last_offset() >= request.from {
-                if sealed && request.mode == ReadMode::Block && pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES {
-                    segment.rebuild_indexes()?;
-                }
-                return Ok(Located::At(pos));
-            }
-            pos = pos.saturating_add(as_u64(size));
-        }
-    }
-
-    pub(super) fn read_from(
-        &self,
-        segment: &Arc<Segment>,
-        pos: u64,
-        request: &LogRead,
-    ) -> Result<ReadOutcome, StoreError> {
-        let file = match segment.handle(request.mode)? {
-            Handle::File(file) => file,
-            Handle::WouldBlock => return Ok(ReadOutcome::WouldBlock),
-            Handle::Gone => return Ok(ReadOutcome::Gone),
-        };
-        let end = segment.bytes();
-        let below_limit = self.end_of_limit(segment, request)?.min(end);
-        let in_range = usize::try_from(below_limit.max(pos).saturating_sub(pos)).unwrap_or(usize::MAX);
+    pub(super) fn read_from(&self, mut chain: Chain, request: &LogRead) -> Result<ReadOutcome, StoreError> {
+        let (pos, end) = (chain.pos, chain.segment.bytes());
+        let below_limit = self.end_of_limit(&chain.segment, request)?.min(end);
+        let in_range = usize::try_from(below_limit.saturating_sub(pos)).unwrap_or(usize::MAX);
         let in_file = usize::try_from(end.saturating_sub(pos)).unwrap_or(usize::MAX);
         let wanted = request.max_bytes.min(request.memory_bytes).min(in_range).max(HEADER_BYTES).min(in_file);
-        let mut piece = ReadBuffer { file: &*file, segment, pos, mode: request.mode, bytes: vec![0; wanted] };
-        if !piece.fill(0)? {
-            return Ok(ReadOutcome::WouldBlock);
+        let mut bytes = Vec::new();
+        read_more(&chain, &mut bytes, wanted, request.mode)?;
+        let Some(first) = Header::read(&bytes) else { return cut_short(&chain, request.mode) };
+        let size = chain.check(&first)?;
+        if first.base_offset >= request.limit || (size > request.max_bytes && !request.at_least_one) {
+            return Ok(empty_read(request.from));
         }
-        let mut cut = whole_batches(&piece.bytes, request.limit, request.max_bytes);
-        if let BatchPrefix::Incomplete { size } = cut {
-            let within = as_u64(size) <= end.saturating_sub(pos);
-            if !within || (!request.at_least_one && size > request.max_bytes) {
-                return if within { Ok(empty_read(request.from)) } else { Err(segment.damaged(pos, "not a batch")) };
-            }
-            if size > request.memory_bytes
-                && let Some(header) = Header::read(&piece.bytes)
-            {
-                return Ok(ReadOutcome::TooLarge(header));
-            }
-            if !piece.grow(size)? {
-                return Ok(ReadOutcome::WouldBlock);
-            }
-            cut = whole_batches(&piece.bytes, request.limit, size);
+        // A damaged header must not pass for a reason to return no records.
+        let once_verified =
+            |outcome| match chain.verify(&mut chain.window(WALK_BYTES).mode(request.mode), &first, size)? {
+                Lookup::Found(()) => Ok(outcome),
+                Lookup::WouldBlock => Ok(ReadOutcome::WouldBlock),
+            };
+        if first.last_offset() >= request.limit {
+            return once_verified(empty_read(request.from));
         }
-        match cut {
-            BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(request.from)),
-            BatchPrefix::Whole { bytes, next_offset } => {
-                self.shared.hints.lock().record(segment.id(), next_offset, pos.saturating_add(as_u64(bytes)));
-                // The unused memory is released now, because a response may wait a long time for its client.
-                piece.bytes.truncate(bytes);
-                piece.bytes.shrink_to_fit();
-                Ok(ReadOutcome::Bytes { bytes: Bytes::from(piece.bytes), next_offset })
-            }
-            BatchPrefix::Incomplete { .. } if request.mode == ReadMode::NoWait => Ok(ReadOutcome::WouldBlock),
-            BatchPrefix::Incomplete { .. } | BatchPrefix::Flawed => Err(segment.damaged(pos, "not a batch")),
+        if size > request.memory_bytes {
+            let outcome = ReadOutcome::TooLarge(first);
+            return if size > PLAUSIBLE_BATCH_BYTES { once_verified(outcome) } else { Ok(outcome) };
         }
+        read_more(&chain, &mut bytes, size, request.mode)?;
+        let Some(batch) = bytes.get(..size) else { return cut_short(&chain, request.mode) };
+        chain.verify_bytes(&first, batch)?;
+        chain.pass(&first, size);
+        let mut taken = size;
+        while let Some(size) = bytes.get(taken..).and_then(|rest| take_batch(&mut chain, rest, request.limit)) {
+            taken = taken.saturating_add(size);
+        }
+        self.shared.hints.lock().record(chain.segment.id(), chain.reached, chain.pos);
+        // The unused memory is released now, because a response may wait a long time for its client.
+        bytes.truncate(taken);
+        bytes.shrink_to_fit();
+        Ok(ReadOutcome::Bytes { bytes: Bytes::from(bytes), next_offset: chain.reached })
     }
 
     /// Returns an upper bound for the end of the batches below the limit. It only avoids reading too much, so it does
@@ -417,72 +319,41 @@ impl LogReader {
     }
 }
 
-/// The bytes read from a segment, starting at `pos`.
-struct ReadBuffer<'a> {
-    file: &'a dyn crate::store::disk::File,
-    segment: &'a Segment,
-    pos: u64,
-    mode: ReadMode,
-    bytes: Vec<u8>,
-}
-
-impl ReadBuffer<'_> {
-    /// Fills the buffer after its first `have` bytes. Returns false if that would block.
-    fn fill(&mut self, have: usize) -> Result<bool, StoreError> {
-        let at = self.pos.saturating_add(as_u64(have));
-        let rest = self.bytes.get_mut(have..).unwrap_or_default();
-        let read = match self.mode {
-            ReadMode::Block => self.file.read_at(rest, at).map(Some),
-            ReadMode::NoWait => self.file.read_at_nowait(rest, at),
-        };
-        let read = read.map_err(|error| {
-            StoreError::from_read(&format!("{} at byte {at}", path_text(&self.segment.path())), &error)
-        })?;
-        self.bytes.truncate(have.saturating_add(read.unwrap_or(0)));
-        Ok(read.is_some())
+/// Extends `bytes`, which begin at the chain's position, to `len`. They stay shorter if the file ends, or if a
+/// non-blocking read finds less.
+fn read_more(chain: &Chain, bytes: &mut Vec<u8>, len: usize, mode: ReadMode) -> Result<(), StoreError> {
+    let have = bytes.len();
+    if have >= len {
+        return Ok(());
     }
-
-    fn grow(&mut self, size: usize) -> Result<bool, StoreError> {
-        let have = self.bytes.len().min(size);
-        self.bytes.resize(size, 0);
-        self.fill(have)
-    }
-}
-
-enum BatchPrefix {
-    /// The first `bytes` are whole batches below the limit.
-    Whole { bytes: usize, next_offset: Offset },
-    /// The first batch is longer than what was read.
-    Incomplete { size: usize },
-    /// There is no batch at the front.
-    Flawed,
-}
-
-fn whole_batches(bytes: &[u8], limit: Offset, max_bytes: usize) -> BatchPrefix {
-    let (mut end, mut next_offset) = (0_usize, 0);
-    while let Some(header) = bytes.get(end..).and_then(Header::read) {
-        let Ok(size) = check_shape(&header, u64::MAX) else {
-            return if end == 0 { BatchPrefix::Flawed } else { BatchPrefix::Whole { bytes: end, next_offset } };
-        };
-        let after = end.saturating_add(size);
-        if header.last_offset() >= limit {
-            return BatchPrefix::Whole { bytes: end, next_offset };
-        }
-        if after > bytes.len() || after > max_bytes {
-            return if end == 0 {
-                BatchPrefix::Incomplete { size }
-            } else {
-                BatchPrefix::Whole { bytes: end, next_offset }
-            };
-        }
-        end = after;
-        next_offset = header.next_offset();
-    }
-    if end == 0 {
-        BatchPrefix::Incomplete { size: HEADER_BYTES }
+    // Zeroed memory from the allocator is cheaper than filling it.
+    if have == 0 {
+        *bytes = vec![0; len]
     } else {
-        BatchPrefix::Whole { bytes: end, next_offset }
+        bytes.resize(len, 0)
     }
+    let (segment, at) = (&chain.segment, chain.pos.saturating_add(as_u64(have)));
+    let read = segment.checked.read(&*chain.file, bytes.get_mut(have..).unwrap_or_default(), at, mode);
+    let read =
+        read.map_err(|error| StoreError::from_read(&format!("{} at byte {at}", path_text(&segment.path())), &error))?;
+    bytes.truncate(have.saturating_add(read.unwrap_or(0)));
+    Ok(())
+}
+
+fn cut_short(chain: &Chain, mode: ReadMode) -> Result<ReadOutcome, StoreError> {
+    match mode {
+        ReadMode::NoWait => Ok(ReadOutcome::WouldBlock),
+        ReadMode::Block => Err(chain.segment.damaged(chain.pos, "the file ends within a batch")),
+    }
+}
+
+/// Passes the first batch of `bytes` and returns its size, if it is whole, sound and below `limit`. The read that begins
+/// at a damaged batch reports it.
+fn take_batch(chain: &mut Chain, bytes: &[u8], limit: Offset) -> Option<usize> {
+    let header = Header::read(bytes).filter(|header| header.last_offset() < limit)?;
+    let batch = bytes.get(..header.size()?)?;
+    let is_sound = chain.check(&header).is_ok() && chain.verify_bytes(&header, batch).is_ok();
+    is_sound.then(|| chain.pass(&header, batch.len())).map(|()| batch.len())
 }
 
 fn empty_read(from: Offset) -> ReadOutcome {
@@ -512,7 +383,7 @@ impl Hints {
         self.has_failed || is_cold
     }
 
-    fn find(&self, segment: SegmentId, offset: Offset) -> Option<u64> {
+    pub(super) fn find(&self, segment: SegmentId, offset: Offset) -> Option<u64> {
         let known = |hint: &&(SegmentId, Offset, u64)| hint.0 == segment && hint.1 == offset;
         self.positions.iter().flatten().find(known).map(|(_, _, pos)| *pos)
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::engine::Offset;
 use crate::engine::batch::Header;
 use crate::engine::log::LeaderEpochs;
+use crate::engine::log::scan::Flaw;
 use crate::engine::log::segments::FileKind;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
@@ -71,7 +72,8 @@ pub(super) fn read_snapshot(location: &LogDir, offset: Offset) -> Result<Vec<u8>
     read_file(&*location.disk, &path, u64::MAX).map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
-/// Passes a segment's batches from offset `from` on to the visitor.
+/// Passes a segment's batches from offset `from` on to the visitor. They are verified, because a damaged marker or
+/// producer id would change the outcome of a transaction.
 pub(super) fn visit(
     segment: &Arc<Segment>,
     from: Offset,
@@ -79,7 +81,7 @@ pub(super) fn visit(
     visitor: &mut dyn Replay,
 ) -> Result<(), StoreError> {
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
-    let mut pos = segment.start_for(from)?;
+    let (mut pos, mut reached) = (segment.start_for(from)?, segment.base);
     loop {
         let (header, size) = match window.walk(pos)? {
             Walked::Batch(header, size) => (header, size),
@@ -87,8 +89,13 @@ pub(super) fn visit(
             Walked::WouldBlock => return Err(segment.damaged(pos, "cannot be read")),
             Walked::Flawed(flaw) => return Err(segment.damaged(pos, &format!("{flaw:?}"))),
         };
-        epochs.record(header.leader_epoch, header.base_offset);
+        if header.base_offset < reached {
+            return Err(segment.damaged(pos, &format!("{:?}", Flaw::WrongOffset)));
+        }
+        reached = header.next_offset();
         if header.last_offset() >= from {
+            window.verify(pos, &header, size)?;
+            epochs.record(header.leader_epoch, header.base_offset);
             let control = match header.is_control() {
                 true => match window.view(pos, size)? {
                     View::Bytes(bytes) => Some(bytes),

@@ -150,6 +150,7 @@ impl Log {
         }
         *self.shared.segments.write() = Arc::new(kept.to_vec());
         for segment in gone {
+            segment.set_removed();
             self.dropped.push_back(Arc::clone(segment));
         }
         let bytes = gone.iter().fold(0_u64, |sum, segment| sum.saturating_add(segment.bytes()));

@@ -4,8 +4,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use parking_lot::{Mutex, RwLock};
-
 use crate::engine::Offset;
 use crate::engine::log::scan::Expected;
 use crate::engine::log::segments::FileKind;
@@ -15,16 +13,15 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
 use crate::store::log::checkpoint::snapshots;
-use crate::store::log::compaction::SwapGate;
 use crate::store::log::continuity::check_end;
+use crate::store::log::gaps::{Gaps, listed_end};
 use crate::store::log::index_file::IndexFile;
 use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
-use crate::store::log::reader::Hints;
 use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
 use crate::store::log::replay::{Replay, read_snapshot, visit};
 use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
 use crate::store::log::txn_indexes::are_complete;
-use crate::store::log::window::Window;
+use crate::store::log::window::{Walked, Window};
 use crate::store::log::{Log, LogReader, ReadMode, SharedLog};
 
 /// The part of a log before the damage.
@@ -51,15 +48,24 @@ impl Log {
         let listing = DirListing::of(&location, &facts)?;
         listing.check_start(&location, facts.log_start)?;
         let kept = snapshots(&location)?;
-        let (segments, next_offset) = readable_prefix(&location, &listing, &settings, verify_from(&facts, &kept))?;
-        let found = LogFiles { location, segments, next_offset };
+        let prefix = |doubtful_from| {
+            let (segments, next_offset) = readable_prefix(&location, &listing, &settings, doubtful_from)?;
+            Ok::<_, StoreError>(LogFiles { location: location.clone(), segments, next_offset })
+        };
+        let mut found = prefix(verify_from(&facts, &kept))?;
+        let has_snapshot = kept.iter().any(|at| *at <= found.next_offset);
+        let replays_all = !has_snapshot || !are_complete(&location, &found.segments, found.next_offset)?;
+        if replays_all {
+            found = prefix(0)?;
+        }
+        let next_offset = found.next_offset;
         // Records that consumers can read must survive a power failure.
         found.location.sync_dir()?;
         let mut epochs = load_epochs(&found).unwrap_or_default();
         epochs.cut(next_offset.max(1));
         let first = found.segments.first().map_or(next_offset, |segment| segment.base);
         let mut from = None;
-        if are_complete(&found.location, &found.segments, next_offset)? {
+        if !replays_all {
             for at in kept.into_iter().filter(|at| *at <= next_offset) {
                 if visitor.snapshot(&read_snapshot(&found.location, at)?) {
                     from = Some(at.max(first));
@@ -81,15 +87,8 @@ impl Log {
             }
         }
         let leader_epoch = epochs.latest();
-        let shared = SharedLog {
-            location: found.location,
-            segments: RwLock::new(Arc::new(found.segments)),
-            epochs: RwLock::new(epochs),
-            hints: Mutex::new(Hints::default()),
-            progress: Mutex::new(listing.progress),
-            gate: SwapGate::default(),
-        };
-        Ok(Salvaged { reader: LogReader::new(Arc::new(shared)), end: next_offset, leader_epoch })
+        let reader = SharedLog::read_only(found, epochs, listing.progress);
+        Ok(Salvaged { reader, end: next_offset, leader_epoch })
     }
 }
 
@@ -124,7 +123,7 @@ fn readable_prefix(
             }
         }
         let segment = Segment::new(location, base, size, &Indexes::New);
-        let reached = verify(&segment, size, settings, listing.progress.gaps_end)?;
+        let reached = verify(&segment, next, settings, listing.progress.gaps_end)?;
         front.push(Arc::new(segment));
         end = reached.expected.next_offset;
         if reached.pos < size {
@@ -134,10 +133,10 @@ fn readable_prefix(
     Ok((front, end))
 }
 
-/// Scans a segment up to its first invalid batch or unreadable byte.
+/// Scans a segment up to its first invalid batch or unreadable byte. The next segment begins at `end`.
 fn verify(
     segment: &Segment,
-    size: u64,
+    end: Option<Offset>,
     settings: &SegmentSettings,
     gaps_end: Offset,
 ) -> Result<ScanCursor, StoreError> {
@@ -150,10 +149,17 @@ fn verify(
         Ok(Eviction::Bypassed(past)) => past,
         Ok(Eviction::Dropped | Eviction::Cached) | Err(_) => Arc::clone(&file),
     };
+    let size = segment.bytes();
+    // The segment that follows may be lost.
+    let end = listed_end(segment)?.or(end);
+    let mut gaps = Gaps::of(segment, Arc::clone(&source), end, gaps_end)?;
     let mut window = Window::new(Arc::clone(&source), segment.path(), size, WALK_BYTES);
     while at.pos < size {
-        let verify = |window: &mut Window| {
-            let expected = at.expected.across_gap(window.walk(at.pos)?.base_offset(), gaps_end);
+        let mut verify = |window: &mut Window| {
+            let mut expected = at.expected;
+            if let Walked::Batch(header, size) = window.walk(at.pos)? {
+                expected.next_offset = gaps.base_offset(segment, (at.pos, expected.next_offset), &header, size)?;
+            }
             verify_batch(window, at.pos, Some(expected))
         };
         let batch = match verify(&mut window) {

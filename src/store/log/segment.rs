@@ -1,4 +1,4 @@
-//! A segment: one file of batches and its three indexes.
+//! A segment: one file of batches and its indexes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,13 @@ use parking_lot::Mutex;
 use crate::engine::Offset;
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::log::segments::{FileKind, file_name};
-use crate::engine::log::{OffsetEntry, SegmentStats, TimeEntry};
+use crate::engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
 use crate::engine::partition::Aborted;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::log::ReadMode;
+use crate::store::log::checked::Checked;
 use crate::store::log::index_file::{IndexFile, Lookup};
 use crate::store::log::window::{Walked, Window, as_u64};
 
@@ -47,8 +48,8 @@ pub(super) struct Segment {
     pub(super) base: Offset,
     /// Tells a segment that compaction has written from the earlier ones with its base offset.
     layout: u64,
-    /// Whether compaction has replaced the segment.
-    replaced: AtomicBool,
+    /// Whether retention or compaction has taken the segment out of the log. Only then may its file be missing.
+    removed: AtomicBool,
     /// The length that readers may use. It covers only whole batches whose index entries have been added.
     bytes: AtomicU64,
     /// The file is opened on first use and is never closed while it has unflushed bytes.
@@ -60,6 +61,8 @@ pub(super) struct Segment {
     pub(super) offsets: IndexFile<OffsetEntry>,
     pub(super) times: IndexFile<TimeEntry>,
     pub(super) aborted: IndexFile<Aborted>,
+    pub(super) gaps: IndexFile<GapEntry>,
+    pub(super) checked: Arc<Checked>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,7 +81,7 @@ enum Largest {
 pub(super) enum Handle {
     File(Arc<dyn File>),
     WouldBlock,
-    /// Retention has removed the file.
+    /// The segment has left the log, and its file is deleted.
     Gone,
 }
 
@@ -97,14 +100,14 @@ impl Segment {
             Indexes::New => (
                 IndexFile::empty(path(FileKind::OffsetIndex)),
                 IndexFile::empty(path(FileKind::TimeIndex)),
-                IndexFile::empty(path(FileKind::TransactionIndex)),
+                IndexFile::empty(path(FileKind::TransactionIndex)).with_checksums(),
             ),
             Indexes::Found { aborted } => (
                 IndexFile::unread(path(FileKind::OffsetIndex)),
                 IndexFile::unread(path(FileKind::TimeIndex)),
                 match aborted {
                     true => IndexFile::unread(path(FileKind::TransactionIndex)),
-                    false => IndexFile::empty(path(FileKind::TransactionIndex)),
+                    false => IndexFile::empty(path(FileKind::TransactionIndex)).with_checksums(),
                 },
             ),
         };
@@ -112,7 +115,7 @@ impl Segment {
             location: location.clone(),
             base,
             layout: 0,
-            replaced: AtomicBool::new(false),
+            removed: AtomicBool::new(false),
             bytes: AtomicU64::new(bytes),
             file: Mutex::new(None),
             synced: Mutex::new(SyncState::Trusted),
@@ -121,12 +124,15 @@ impl Segment {
             offsets,
             times,
             aborted,
+            gaps: IndexFile::unread(path(FileKind::Gaps)),
+            checked: Arc::default(),
         }
     }
 
     /// Creates the file of an empty segment. Its directory entry is not durable yet.
     pub(super) fn create(location: &LogDir, base: Offset) -> Result<Self, StoreError> {
-        let segment = Self::new(location, base, 0, &Indexes::New);
+        let gaps = IndexFile::empty(location.path(base, FileKind::Gaps));
+        let segment = Self { gaps, ..Self::new(location, base, 0, &Indexes::New) };
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
             remove_if_there(&*location.disk, &location.path(base, kind))?;
         }
@@ -146,12 +152,13 @@ impl Segment {
         (self.base, self.layout)
     }
 
-    pub(super) fn set_replaced(&self) {
-        self.replaced.store(true, Ordering::Relaxed);
+    /// This must precede the deletion of the segment's file.
+    pub(super) fn set_removed(&self) {
+        self.removed.store(true, Ordering::SeqCst);
     }
 
-    pub(super) fn is_replaced(&self) -> bool {
-        self.replaced.load(Ordering::Relaxed)
+    pub(super) fn is_removed(&self) -> bool {
+        self.removed.load(Ordering::SeqCst)
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -188,17 +195,26 @@ impl Segment {
                 *slot = Some(Arc::clone(&file));
                 Ok(Handle::File(file))
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Handle::Gone),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => match self.is_removed() {
+                true => Ok(Handle::Gone),
+                false => Err(self.damaged(0, "the file is missing")),
+            },
             Err(error) => Err(StoreError::from_read(&path_text(&self.path()), &error)),
         }
     }
 
-    /// Returns the file for the log's owner, which treats a missing file as damage.
+    /// Returns the file of a segment that must still be in the log.
     pub(super) fn file(&self) -> Result<Arc<dyn File>, StoreError> {
         match self.handle(ReadMode::Block)? {
             Handle::File(file) => Ok(file),
             Handle::WouldBlock | Handle::Gone => Err(self.damaged(0, "the file is missing")),
         }
+    }
+
+    /// Opens the file without leaving it open in the segment, because a log may have thousands.
+    pub(super) fn open_apart(&self) -> Result<Arc<dyn File>, StoreError> {
+        let path = self.path();
+        self.disk().open(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -212,7 +228,12 @@ impl Segment {
     }
 
     pub(super) fn window(&self, end: u64, capacity: usize) -> Result<Window, StoreError> {
-        Ok(Window::new(self.file()?, self.path(), end, capacity))
+        Ok(Window::new(self.file()?, self.path(), end, capacity).watched(&self.checked))
+    }
+
+    /// Returns a window over the whole segment, which the caller has opened.
+    pub(super) fn window_on(&self, file: Arc<dyn File>, capacity: usize) -> Window {
+        Window::new(file, self.path(), self.bytes(), capacity).watched(&self.checked)
     }
 
     /// Flushes the segment. The kernel reports an error to only one caller, so flushes are serialized and all calls
@@ -353,7 +374,7 @@ impl Segment {
 
     /// Removes the segment's files. Readers that have them open can finish.
     pub(super) fn remove(&self) -> Result<(), StoreError> {
-        for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
+        for kind in FileKind::ALL.into_iter().filter(|kind| *kind != FileKind::Snapshot) {
             remove_if_there(self.disk(), &self.location.path(self.base, kind))?;
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
-use super::txn_indexes::counts_text;
+use super::txn_indexes::{Counted, counts_text};
 use super::{KeepSnapshots, Log};
 use crate::engine::Offset;
 use crate::engine::log::Entry;
@@ -49,7 +49,7 @@ pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, facts: &LogFacts<'_>) -> Result<
 
 /// Trims transaction indexes to the end of a copied log and builds the matching counts file.
 #[derive(Default)]
-pub struct TxnIndexCopies(Vec<(Offset, u64)>);
+pub struct TxnIndexCopies(Vec<(Offset, Counted)>);
 
 impl TxnIndexCopies {
     /// Returns the entries of `file`, the index of the segment at `base`, whose markers are below `end`.
@@ -60,7 +60,7 @@ impl TxnIndexCopies {
         let mut kept = Vec::with_capacity(file.len());
         entries.take_while(|entry| entry.last_offset < end).for_each(|entry| entry.encode(&mut kept));
         let count = u64::try_from(kept.len() / Aborted::BYTES).unwrap_or(u64::MAX);
-        self.0.push((base, count));
+        self.0.push((base, Counted { entries: count, sum: Some(crc32c::crc32c(&kept)) }));
         kept
     }
 

@@ -7,6 +7,7 @@ mod counting;
 mod crash;
 mod damage;
 mod dump;
+mod flips;
 mod indexes;
 mod killed;
 mod lifecycle;
@@ -162,6 +163,10 @@ impl Rig {
         let point = self.log.close(&snapshot).unwrap();
         (self.disk, self.batches, self.aborted, point)
     }
+}
+
+fn clean_facts(point: Option<RecoveryPoint>) -> LogFacts<'static> {
+    LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY }
 }
 
 fn open(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {

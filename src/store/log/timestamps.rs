@@ -10,9 +10,10 @@ use crate::engine::log::timestamps::first_at_or_after;
 use crate::store::StoreError;
 use crate::store::log::LogReader;
 use crate::store::log::index_file::Lookup;
+use crate::store::log::locate::Located;
 use crate::store::log::reader::LogRead;
-use crate::store::log::segment::{Handle, Segment};
-use crate::store::log::window::{View, Walked, Window, as_u64};
+use crate::store::log::segment::Segment;
+use crate::store::log::window::{View, Walked, as_u64};
 use crate::store::log::{ReadMode, ReadOutcome};
 
 const WALK_BYTES: usize = 32 * 1024;
@@ -73,11 +74,50 @@ impl LogReader {
             if segment.base >= within.end {
                 break;
             }
-            match search(segment, wanted, within, reach)? {
+            let end = segments.get(at.saturating_add(1)).map(|next| next.base);
+            match self.search(segment, end, wanted, within, reach)? {
                 TimestampSearch::Found(found) if found.offset >= within.end => return Ok(TimestampSearch::Nothing),
                 TimestampSearch::Nothing => {}
                 sought @ (TimestampSearch::Found(_) | TimestampSearch::BeyondReach) => return Ok(sought),
             }
+        }
+        Ok(TimestampSearch::Nothing)
+    }
+
+    /// Searches one segment. The next one begins at `end`.
+    fn search(
+        &self,
+        segment: &Arc<Segment>,
+        end: Option<Offset>,
+        wanted: i64,
+        within: &Range<Offset>,
+        reach: CodecBudget,
+    ) -> Result<TimestampSearch, StoreError> {
+        let from = start_of_search(segment, wanted)?.max(within.start);
+        let Located::At(mut chain) = self.locate(segment, end, from, ReadMode::Block)? else {
+            return Ok(TimestampSearch::Nothing);
+        };
+        let mut window = chain.window(WALK_BYTES);
+        // A batch is verified even if it is passed over, because its largest timestamp may be damaged.
+        while chain.reached < within.end
+            && let Some((header, size)) = chain.next_verified(&mut window)?
+            && header.base_offset < within.end
+        {
+            if header.max_timestamp >= wanted {
+                let View::Bytes(batch) = window.view(chain.pos, size)? else {
+                    return Err(segment.damaged(chain.pos, "cannot be read"));
+                };
+                let leader_epoch = header.leader_epoch;
+                match first_at_or_after(batch, wanted, within.start, reach) {
+                    Ok(Some((timestamp, offset))) => {
+                        return Ok(TimestampSearch::Found(TimestampOffset { timestamp, offset, leader_epoch }));
+                    }
+                    Ok(None) => {}
+                    Err(RecordsError::OverBudget) => return Ok(TimestampSearch::BeyondReach),
+                    Err(broken) => return Err(segment.damaged(chain.pos, &format!("{broken:?}"))),
+                }
+            }
+            chain.pass(&header, size);
         }
         Ok(TimestampSearch::Nothing)
     }
@@ -140,52 +180,15 @@ fn is_below(segments: &[Arc<Segment>], at: usize, offset: Offset) -> bool {
     segments.get(at.saturating_add(1)).is_some_and(|next| next.base <= offset)
 }
 
-fn search(
-    segment: &Arc<Segment>,
-    wanted: i64,
-    within: &Range<Offset>,
-    reach: CodecBudget,
-) -> Result<TimestampSearch, StoreError> {
-    let Handle::File(file) = segment.handle(ReadMode::Block)? else {
-        return Ok(TimestampSearch::Nothing);
-    };
-    let mut window = Window::new(file, segment.path(), segment.bytes(), WALK_BYTES);
-    let mut pos = start_of_search(segment, wanted)?;
-    loop {
-        let (header, size) = match window.walk(pos)? {
-            Walked::Batch(header, size) => (header, size),
-            Walked::End => return Ok(TimestampSearch::Nothing),
-            Walked::WouldBlock => return Err(segment.damaged(pos, "cannot be read")),
-            Walked::Flawed(flaw) => return Err(segment.damaged(pos, &format!("{flaw:?}"))),
-        };
-        if header.base_offset >= within.end {
-            return Ok(TimestampSearch::Nothing);
-        }
-        if header.max_timestamp >= wanted && header.last_offset() >= within.start {
-            let View::Bytes(batch) = window.view(pos, size)? else {
-                return Err(segment.damaged(pos, "cannot be read"));
-            };
-            let leader_epoch = header.leader_epoch;
-            match first_at_or_after(batch, wanted, within.start, reach) {
-                Ok(Some((timestamp, offset))) => {
-                    return Ok(TimestampSearch::Found(TimestampOffset { timestamp, offset, leader_epoch }));
-                }
-                Ok(None) => {}
-                Err(RecordsError::OverBudget) => return Ok(TimestampSearch::BeyondReach),
-                Err(broken) => return Err(segment.damaged(pos, &format!("{broken:?}"))),
-            }
-        }
-        pos = pos.saturating_add(as_u64(size));
-    }
-}
-
-/// Returns a position before which all timestamps are less than `wanted`.
-fn start_of_search(segment: &Segment, wanted: i64) -> Result<u64, StoreError> {
+/// Returns an offset before which all timestamps are less than `wanted`. The time index has no checksum, so an entry
+/// counts only if its batch confirms it.
+fn start_of_search(segment: &Segment, wanted: i64) -> Result<Offset, StoreError> {
     let holds = |entry: &TimeEntry| entry.timestamp <= wanted;
-    match segment.times.around(segment.disk(), &holds, ReadMode::Block)? {
-        Lookup::Found((Some(entry), _)) => {
-            segment.start_for(segment.base.saturating_add(i64::from(entry.relative_offset)))
-        }
-        Lookup::Found((None, _)) | Lookup::WouldBlock => Ok(0),
-    }
+    let Lookup::Found((Some(entry), _)) = segment.times.around(segment.disk(), &holds, ReadMode::Block)? else {
+        return Ok(segment.base);
+    };
+    let offset = segment.base.saturating_add(i64::from(entry.relative_offset));
+    let holder = segment.batch_with(offset, segment.bytes())?;
+    let confirms = |holder: &Header| holder.last_offset() == offset && holder.max_timestamp == entry.timestamp;
+    Ok(holder.filter(confirms).map_or(segment.base, |holder| holder.base_offset))
 }

@@ -1,7 +1,7 @@
 //! Checks and rebuilds the transaction indexes (`.txnindex`), which list each segment's aborted transactions.
 //!
-//! A truncated transaction index looks valid, and consumers would read the missing transactions as committed. A small
-//! file therefore stores the number of entries in each index. If an index has too few entries, or wrong ones, all of
+//! A truncated or changed transaction index looks valid, and consumers would read aborted records as committed. A small
+//! file therefore stores the number of entries in each index, and their checksum. If an index does not match, all of
 //! them are rebuilt from the log.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::read_file;
 use crate::store::log::checkpoint::replace;
-use crate::store::log::index_file::IndexFile;
+use crate::store::log::index_file::{IndexFile, Summed};
 use crate::store::log::open::LogFiles;
 use crate::store::log::replay::{Replay, visit};
 use crate::store::log::segment::{LogDir, Segment, path_text};
@@ -23,7 +23,18 @@ use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, Log, ReadMode};
 pub use crate::store::names::COUNTS_FILE;
 
+/// Begins the lines with checksums. They follow the counts, and releases without checksums skip them.
+const CHECKSUM_PREFIX: &str = "crc32c ";
+
 const WALK_BYTES: usize = 16 * 1024;
+
+/// What the counts file says about one index.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counted {
+    pub(super) entries: u64,
+    /// The CRC-32C of those entries.
+    pub(super) sum: Option<u32>,
+}
 
 impl Log {
     /// Stores the entry count of each index file. This must precede the snapshot that relies on the entries.
@@ -34,7 +45,8 @@ impl Log {
         let segments = self.shared.segments();
         let mut counts = Vec::with_capacity(segments.len());
         for segment in segments.iter() {
-            counts.push((segment.base, stored_count(segment)?));
+            let (entries, sum) = segment.aborted.stored(segment.disk())?;
+            counts.push((segment.base, Counted { entries, sum }));
         }
         replace(&self.shared.location, COUNTS_FILE, counts_text(counts).as_bytes())?;
         if !segments.iter().any(|segment| segment.aborted.is_pending()) {
@@ -53,11 +65,14 @@ impl Log {
     }
 }
 
-/// Formats the counts file from each segment's base offset and entry count.
-pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, u64)>) -> String {
-    let some = counts.into_iter().filter(|(_, count)| *count > 0);
-    let lines: Vec<String> = some.map(|(base, count)| format!("{base} {count}\n")).collect();
-    format!("0\n{}\n{}", lines.len(), lines.concat())
+/// Formats the counts file from each segment's base offset and entries.
+pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, Counted)>) -> String {
+    let some: Vec<_> = counts.into_iter().filter(|(_, counted)| counted.entries > 0).collect();
+    let lines: String = some.iter().map(|(base, counted)| format!("{base} {}\n", counted.entries)).collect();
+    let sum_line = |(base, counted): &(Offset, Counted)| {
+        counted.sum.map(|sum| format!("{CHECKSUM_PREFIX}{base} {} {sum:08x}\n", counted.entries))
+    };
+    format!("0\n{}\n{lines}{}", some.len(), some.iter().filter_map(sum_line).collect::<String>())
 }
 
 /// Returns the number of entries in a segment's index file.
@@ -70,14 +85,14 @@ fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
     }
 }
 
-/// Whether every index has at least its counted entries, and its entries below `end` match markers in the log. Only the
-/// last counted entry and those after it are compared with the log.
+/// Whether every index has its counted entries unchanged, and its entries below `end` match markers in the log. Only the
+/// last counted entry and those after it are compared with the log. Later reads of a complete index are verified.
 pub(super) fn are_complete(location: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
     let counts = read_counts(location)?;
     for segment in segments {
-        let counted = counts.get(&segment.base).copied().unwrap_or(0);
+        let counted = counts.get(&segment.base).copied().unwrap_or_default();
         let there = stored_count(segment)?;
-        if there < counted {
+        if there < counted.entries {
             return Ok(false);
         }
         if there > 0 {
@@ -87,6 +102,8 @@ pub(super) fn are_complete(location: &LogDir, segments: &[Arc<Segment>], end: Of
             if !plausible {
                 return Ok(false);
             }
+        } else {
+            segment.aborted.adopt(&Summed::new());
         }
     }
     Ok(true)
@@ -99,20 +116,22 @@ fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
     }
 }
 
-fn is_plausible(segment: &Arc<Segment>, counted: u64, end: Offset) -> Result<bool, StoreError> {
-    let mut at = 0_u64;
-    let mut suspects = Vec::new();
+fn is_plausible(segment: &Arc<Segment>, counted: Counted, end: Offset) -> Result<bool, StoreError> {
+    let (mut summed, mut suspects, mut is_unchanged) = (Summed::new(), Vec::new(), true);
     let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
     let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
-        at = at.saturating_add(1);
-        if at >= counted && entry.last_offset < end {
+        summed.add(entry);
+        if summed.count == counted.entries {
+            is_unchanged = counted.sum.is_none_or(|sum| sum == summed.sum());
+        }
+        if summed.count >= counted.entries && entry.last_offset < end {
             suspects.push(entry);
         }
         true
     });
     match read {
-        Ok(_) => {}
-        Err(StoreError::Damaged(_)) => return Ok(false),
+        Ok(_) if is_unchanged => {}
+        Ok(_) | Err(StoreError::Damaged(_)) => return Ok(false),
         Err(error) => return Err(error),
     }
     for entry in suspects {
@@ -120,6 +139,7 @@ fn is_plausible(segment: &Arc<Segment>, counted: u64, end: Offset) -> Result<boo
             return Ok(false);
         }
     }
+    segment.aborted.adopt(&summed);
     Ok(true)
 }
 
@@ -149,6 +169,7 @@ pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
         let was_open = segment.is_open();
         visit(segment, first, &mut crate::engine::log::LeaderEpochs::default(), &mut collect)?;
         close_again(segment, was_open, &found.segments);
+        segment.aborted.adopt(&Summed::new());
         segment.aborted.replace(segment.disk(), std::mem::take(&mut collect.aborted))?;
     }
     Ok(())
@@ -173,7 +194,7 @@ impl Replay for AbortCollector {
 }
 
 /// Returns the stored counts by base offset. A missing or malformed file yields none.
-fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
+fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>, StoreError> {
     let path = location.dir.join(COUNTS_FILE);
     let bytes = match read_file(&*location.disk, &path, 1 << 24) {
         Ok(bytes) => bytes,
@@ -182,8 +203,10 @@ fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
     };
     let text = String::from_utf8(bytes).unwrap_or_default();
     let line = |line: &str| {
-        let (base, count) = line.split_once(' ')?;
-        Some((base.parse().ok()?, count.parse().ok()?))
+        let mut fields = line.strip_prefix(CHECKSUM_PREFIX).unwrap_or(line).split(' ');
+        let (base, entries) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        Some((base, Counted { entries, sum: fields.next().and_then(|sum| u32::from_str_radix(sum, 16).ok()) }))
     };
+    // A line with a checksum replaces the earlier one without.
     Ok(text.lines().skip(2).filter_map(line).collect())
 }

@@ -4,16 +4,23 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::engine::Offset;
-use crate::engine::batch::{HEADER_BYTES, Header};
+use crate::engine::batch::{CHECKSUMMED_FROM, HEADER_BYTES, Header};
 use crate::engine::log::scan::{Flaw, check_shape};
 use crate::store::StoreError;
 use crate::store::disk::File;
 use crate::store::log::ReadMode;
+use crate::store::log::checked::Checked;
+use crate::store::log::index_file::Lookup;
+
+/// A checksum is verified in pieces of at least this size.
+const MIN_PIECE_BYTES: usize = 64 * 1024;
 
 /// A buffer over the bytes `..end` of a file. It exceeds its capacity only while it holds one large batch.
 pub(super) struct Window {
     file: Arc<dyn File>,
     path: PathBuf,
+    /// Learns of the reads that miss the page cache.
+    checked: Option<Arc<Checked>>,
     mode: ReadMode,
     capacity: usize,
     end: u64,
@@ -51,7 +58,12 @@ impl Walked {
 
 impl Window {
     pub(super) fn new(file: Arc<dyn File>, path: PathBuf, end: u64, capacity: usize) -> Self {
-        Self { file, path, mode: ReadMode::Block, capacity, end, start: 0, bytes: Vec::new() }
+        Self { file, path, checked: None, mode: ReadMode::Block, capacity, end, start: 0, bytes: Vec::new() }
+    }
+
+    pub(super) fn watched(mut self, checked: &Arc<Checked>) -> Self {
+        self.checked = Some(Arc::clone(checked));
+        self
     }
 
     pub(super) fn mode(mut self, mode: ReadMode) -> Self {
@@ -103,8 +115,35 @@ impl Window {
         })
     }
 
+    /// Verifies the checksum of the batch at `pos` piece by piece, because a damaged length can be huge.
+    pub(super) fn verify(&mut self, pos: u64, header: &Header, size: usize) -> Result<Lookup<()>, StoreError> {
+        let end = pos.saturating_add(as_u64(size));
+        let (mut at, mut sum) = (pos.saturating_add(as_u64(CHECKSUMMED_FROM)), 0_u32);
+        while at < end {
+            let buffered = if self.covers(at, 1) { self.buffer_end() - at } else { u64::MAX };
+            let len = usize::try_from(buffered.min(end - at)).unwrap_or(usize::MAX);
+            let len = len.min(self.capacity.max(MIN_PIECE_BYTES));
+            match self.view(at, len)? {
+                View::Bytes(piece) => sum = crc32c::crc32c_append(sum, piece),
+                View::Short => return Err(self.flawed(pos, header, Flaw::ShortBatch)),
+                View::WouldBlock => return Ok(Lookup::WouldBlock),
+            }
+            at = at.saturating_add(as_u64(len));
+        }
+        if sum == header.crc { Ok(Lookup::Found(())) } else { Err(self.flawed(pos, header, Flaw::BadChecksum)) }
+    }
+
+    fn flawed(&self, pos: u64, header: &Header, flaw: Flaw) -> StoreError {
+        let (path, offset) = (self.path.display(), header.base_offset);
+        StoreError::Damaged(format!("{path} at byte {pos}: {flaw:?} in the batch at offset {offset}"))
+    }
+
+    fn buffer_end(&self) -> u64 {
+        self.start.saturating_add(as_u64(self.bytes.len()))
+    }
+
     fn covers(&self, pos: u64, len: usize) -> bool {
-        pos >= self.start && pos.saturating_add(as_u64(len)) <= self.start.saturating_add(as_u64(self.bytes.len()))
+        pos >= self.start && pos.saturating_add(as_u64(len)) <= self.buffer_end()
     }
 
     /// Fills the buffer with at least `len` bytes from `pos`. Returns false if that would block.
@@ -114,12 +153,12 @@ impl Window {
         if self.bytes.capacity() > self.capacity.max(len) {
             self.bytes = Vec::new();
         }
-        self.bytes.clear();
         self.bytes.resize(want, 0);
         self.start = pos;
-        let read = match self.mode {
-            ReadMode::Block => self.file.read_at(&mut self.bytes, pos).map(Some),
-            ReadMode::NoWait => self.file.read_at_nowait(&mut self.bytes, pos),
+        let read = match (&self.checked, self.mode) {
+            (Some(checked), mode) => checked.read(&*self.file, &mut self.bytes, pos, mode),
+            (None, ReadMode::Block) => self.file.read_at(&mut self.bytes, pos).map(Some),
+            (None, ReadMode::NoWait) => self.file.read_at_nowait(&mut self.bytes, pos),
         };
         let read = read.map_err(|error| {
             self.bytes.clear();

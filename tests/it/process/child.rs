@@ -232,6 +232,18 @@ impl Server {
         self.wait_until_it_serves();
     }
 
+    /// Like `start_again`, but returns false if the broker exits with an error message instead.
+    pub(crate) fn start_unless_refused(&mut self) -> bool {
+        self.spawn_again();
+        eventually("a broker that serves or has refused to", || match self.child.try_wait().unwrap() {
+            Some(status) => {
+                assert!(status.code().is_some_and(|code| ![0, 101].contains(&code)), "the broker ended ({status})");
+                Some(false)
+            }
+            None => TcpStream::connect(self.address()).ok().map(|_| true),
+        })
+    }
+
     /// Restarts the exited process without waiting.
     pub(crate) fn spawn_again(&mut self) {
         self.child = spawn(&mut self.command, self.dir.path());

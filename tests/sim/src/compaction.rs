@@ -22,7 +22,7 @@ use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::log::{PassLimits, is_swap_file};
+use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
 use crate::swarm::JOURNAL_BYTES;
 use crate::{run::mount, vfs};
@@ -37,6 +37,7 @@ pub struct Totals {
     pub crashes: u64,
     pub crashes_in_swaps: u64,
     pub removed_records: usize,
+    pub scrubs: u64,
 }
 
 /// The key and value at each offset.
@@ -48,6 +49,7 @@ struct World<'a> {
     part: PartitionId,
     settings: Compaction,
     job: Option<Job>,
+    scrub: Option<(LogReader, Scrub)>,
     writers: Vec<Writer>,
     truth: Records,
     /// The offset that the following consumer has reached.
@@ -83,8 +85,20 @@ pub fn run(seed: u64, totals: &mut Totals) {
     };
     let writers = vec![Writer::new(Some("a")), Writer::new(Some("b")), Writer::new(None)];
     let (truth, promised) = (Records::new(), Vec::new());
-    let mut world =
-        World { harness, dice, part, settings, job: None, writers, truth, followed: 0, promised, fatal: false, totals };
+    let mut world = World {
+        harness,
+        dice,
+        part,
+        settings,
+        job: None,
+        scrub: None,
+        writers,
+        truth,
+        followed: 0,
+        promised,
+        fatal: false,
+        totals,
+    };
     let trims = world.dice.pick(&[0, 0, 300]);
     for _ in 0..STEPS {
         world.step(trims);
@@ -108,6 +122,7 @@ impl World<'_> {
             9 | 10 => self.clean(),
             11 if self.dice.once_in(60) => harness.settle(),
             11 if self.dice.once_in(trims / 12) => self.trim(),
+            11 if self.dice.once_in(2) => self.scrub(),
             _ => harness.advance(self.dice.ms(4)),
         }
     }
@@ -147,6 +162,20 @@ impl World<'_> {
                 self.check();
             }
             Ok(JobStep::Finished | JobStep::Abandoned) | Err(_) => self.job = None,
+        }
+    }
+
+    /// Takes one step of the scrub, which must not take a swap or retention for damage.
+    fn scrub(&mut self) {
+        let view = self.harness.published(self.part);
+        let reader = self.harness.parts[&self.part].shared.reader();
+        let Some(reader) = reader.filter(|_| view.availability == Availability::Open) else { return };
+        let current = self.scrub.take().filter(|(began_with, _)| began_with.is_same(&reader));
+        let mut scrub = current.map_or_else(|| Scrub::new(reader.clone(), 0, view.high_watermark), |(_, scrub)| scrub);
+        match scrub.step(200) {
+            Ok(Some(_)) => self.scrub = Some((reader, scrub)),
+            Ok(None) => self.totals.scrubs += 1,
+            Err(error) => assert!(self.harness.disk.power().is_off(), "the scrub reports {error}"),
         }
     }
 
@@ -230,7 +259,7 @@ impl World<'_> {
             if self.dice.once_in(3) {
                 disk.power().off_after(1 + self.dice.roll(60));
             }
-            self.job = None;
+            (self.job, self.scrub) = (None, None);
             self.harness.restart(disk, usize::MAX);
             if self.harness.broken.is_none() {
                 self.harness.load(self.part);

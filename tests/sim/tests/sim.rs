@@ -109,7 +109,7 @@ fn compaction_survives_crashes() {
         compaction::run(seed, &mut totals);
     }
     say(&format!("compaction, {seeds} seeds from {first}: {totals:?}"));
-    assert!(seeds < 40 || totals.crashes_in_swaps > 0 && totals.removed_records > 0, "{totals:?}");
+    assert!(seeds < 40 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.scrubs > 0, "{totals:?}");
 }
 
 /// Injects a full disk, an I/O error, a kill and a power cut at every disk change of a transaction.

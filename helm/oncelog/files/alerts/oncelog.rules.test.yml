@@ -726,9 +726,9 @@ tests:
   - name: "OncelogPartitionOffline: one damaged partition in a"
     interval: 1m
     input_series:
-      - series: 'oncelog_partitions_offline{job="oncelog",instance="a"}'
+      - series: 'oncelog_partition_damaged{job="oncelog",instance="a",topic="payments",partition="3"}'
         values: '0 1x10'
-      - series: 'oncelog_partitions_offline{job="oncelog",instance="b"}'
+      - series: 'oncelog_partition_damaged{job="oncelog",instance="b",topic="(other)"}'
         values: '0x11'
     alert_rule_test:
       - alertname: OncelogPartitionOffline
@@ -741,11 +741,13 @@ tests:
               severity: critical
               job: oncelog
               instance: a
+              topic: payments
+              partition: "3"
             exp_annotations:
-              summary: Partitions offline because their files are damaged
+              summary: A partition's files are damaged
               description: >-
-                a: partitions that can be neither read nor written because their files are damaged: 1. /readyz names
-                each file and the position of the damage.
+                a: partition 3 of topic payments is partly or wholly unreadable. /readyz names the file and the position
+                of the damage, and oncelog repair mends it.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogPartitionOffline.md
 

@@ -292,15 +292,15 @@ groups:
           runbook_url: docs/runbooks/OncelogDown.md
 
       - alert: OncelogPartitionOffline
-        expr: last_over_time(oncelog_partitions_offline[3m]) > 0
+        expr: last_over_time(oncelog_partition_damaged[3m]) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: Partitions offline because their files are damaged
+          summary: A partition's files are damaged
           description: >-
-            {{ $labels.instance }}: partitions that can be neither read nor written because their files are
-            damaged: {{ $value }}. /readyz names each file and the position of the damage.
+            {{ $labels.instance }}: partition {{ $labels.partition }} of topic {{ $labels.topic }} is partly or wholly
+            unreadable. /readyz names the file and the position of the damage, and oncelog repair mends it.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogPartitionOffline.md
 

@@ -9,7 +9,7 @@ use crate::runtime::harness::Harness;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::log::{LogRead, ReadMode, ReadOutcome};
+use crate::store::log::{LogRead, ReadMode};
 
 impl Harness {
     fn readable(&self, part: PartitionId) -> Readable {
@@ -79,6 +79,6 @@ fn a_reader_of_a_deleted_topic_sees_nothing_of_its_successor() {
         mode: ReadMode::Block,
     };
     let read = then.reader().unwrap().read(&request);
-    assert!(matches!(read, Ok(ReadOutcome::Bytes { .. })), "the directory is reused: {read:?}");
+    assert!(format!("{read:?}").contains("has leader epoch"), "the directory is reused: {read:?}");
     assert_eq!(then.refused(0, read), Refusal::UnknownTopicOrPartition);
 }

@@ -73,6 +73,8 @@ impl Console {
             "reserve_bytes": marks.reserve,
             "log_bytes": sizes.parts.values().sum::<u64>(),
             "fsync_p99_ms": self.broker.metrics().fsync_p99_seconds().map(|seconds| (seconds * 1e6).round() / 1e3),
+            "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
+            "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
         }))
     }

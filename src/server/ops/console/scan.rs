@@ -234,7 +234,14 @@ impl<'a> Scan<'a> {
 
     fn read_heads(&self, cursor: &mut Cursor) -> Result<(), Stop> {
         let range = self.direction.first(&cursor.left, cursor.reach);
-        let mut heads = self.broker.batch_heads(&cursor.log, &range, usize::from(HEADS) + 1)?;
+        let mut heads = match self.broker.batch_heads(&cursor.log, &range, usize::from(HEADS) + 1) {
+            // The batches on this side of the damage are still shown.
+            Err(Refusal::KafkaStorageError) if range.end - range.start > 1 => {
+                cursor.reach = (range.end - range.start) / 2;
+                return Ok(());
+            }
+            heads => heads?,
+        };
         if heads.len() > HEADS.into() {
             cursor.reach = (cursor.reach / 4).max(HEADS.into());
             return Ok(());

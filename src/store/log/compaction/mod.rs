@@ -21,7 +21,7 @@ pub(super) use swap::{SwapGate, SwapRemains};
 
 use super::directory::read_text;
 use super::retention::{list_segments, modified_ms};
-use super::segment::{Indexes, LogDir, Segment};
+use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::Walked;
 use super::{LogReader, ReadMode};
 use crate::engine::Offset;
@@ -31,10 +31,16 @@ use crate::store::StoreError;
 use crate::store::disk::Disk;
 pub use crate::store::names::PROGRESS_FILE;
 
-/// Reads a log's progress. If the file is missing, invalid or ahead of the segments, compaction starts over.
+/// Reads a log's progress. If the file is missing, invalid or ahead of the segments, compaction starts over. Unless it is
+/// missing, any sealed segment may then have gaps.
 pub(super) fn read_progress(location: &LogDir, active_base: Offset) -> Result<Progress, StoreError> {
-    let stored = Progress::from_text(&read_text(&*location.disk, &location.dir.join(PROGRESS_FILE))?);
-    Ok(stored.filter(|stored| stored.gaps_end.max(stored.clean_end) <= active_base).unwrap_or_default())
+    let path = location.dir.join(PROGRESS_FILE);
+    if !location.disk.exists(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))? {
+        return Ok(Progress::default());
+    }
+    let stored = Progress::from_text(&read_text(&*location.disk, &path)?);
+    let unknown = Progress { gaps_end: active_base, ..Progress::default() };
+    Ok(stored.filter(|stored| stored.gaps_end.max(stored.clean_end) <= active_base).unwrap_or(unknown))
 }
 
 impl LogReader {
@@ -85,7 +91,7 @@ impl Segment {
     /// Returns the largest timestamp of the first batch, or the file's modification time if that is missing or in the
     /// future.
     fn first_ms(&self, now_ms: i64) -> Result<i64, StoreError> {
-        match source::window(self, source::open(self)?, HEADER_BYTES).walk(0)? {
+        match self.window_on(self.open_apart()?, HEADER_BYTES).walk(0)? {
             Walked::Batch(header, _) if (0..=now_ms).contains(&header.max_timestamp) => Ok(header.max_timestamp),
             Walked::Batch(..) | Walked::End | Walked::WouldBlock | Walked::Flawed(_) => {
                 modified_ms(self.disk(), &self.path())

@@ -8,7 +8,7 @@ use super::swap::{CLEANED_KINDS, cleaned_path, remove_cleaned};
 use crate::engine::Offset;
 use crate::engine::batch::Header;
 use crate::engine::log::segments::{FileKind, MAX_SEGMENT_BYTES};
-use crate::engine::log::{Entry, SegmentStats};
+use crate::engine::log::{Entry, GapEntry, SegmentStats};
 use crate::store::StoreError;
 use crate::store::disk::File;
 use crate::store::log::segment::{LogDir, REBUILD_INTERVAL, WALK_BYTES, path_text};
@@ -23,6 +23,8 @@ pub(super) struct Output {
     /// The files in the order of [`CLEANED_KINDS`]. There are none once the output is finished.
     files: Vec<BufferedFile>,
     stats: SegmentStats,
+    /// The offset after the last batch.
+    reached: Offset,
     /// The free disk space that the output leaves alone.
     spared_bytes: u64,
     synced_bytes: u64,
@@ -43,7 +45,8 @@ impl Output {
         let free = free_bytes(location)?;
         let spared_bytes = if free > low_free_bytes { low_free_bytes } else { free / 2 };
         let stats = SegmentStats::empty(base, 0);
-        let mut output = Self { location: location.clone(), files: Vec::new(), stats, spared_bytes, synced_bytes: 0 };
+        let mut output =
+            Self { location: location.clone(), files: Vec::new(), stats, reached: base, spared_bytes, synced_bytes: 0 };
         for kind in CLEANED_KINDS {
             let path = cleaned_path(location, base, kind);
             let file =
@@ -63,6 +66,9 @@ impl Output {
             let path = path_text(&self.location.path(self.stats.base, FileKind::Log));
             return Err(StoreError::Damaged(format!("{path}: the compacted segment would exceed 2 GiB")));
         };
+        let gap = GapEntry::new(self.stats.base, self.stats.bytes, header.base_offset)
+            .filter(|_| header.base_offset != self.reached);
+        self.reached = header.next_offset();
         let (stats, offset, time) = self.stats.with(&header, as_u64(batch.len()), REBUILD_INTERVAL);
         self.stats = stats;
         for file in &mut self.files {
@@ -70,6 +76,7 @@ impl Output {
                 FileKind::Log => file.buffer.extend_from_slice(batch),
                 FileKind::OffsetIndex => offset.iter().for_each(|entry| entry.encode(&mut file.buffer)),
                 FileKind::TimeIndex => time.iter().for_each(|entry| entry.encode(&mut file.buffer)),
+                FileKind::Gaps => gap.iter().for_each(|entry| entry.encode(&mut file.buffer)),
                 FileKind::TransactionIndex | FileKind::Snapshot => {}
             }
         }
@@ -84,8 +91,13 @@ impl Output {
 
     /// Makes the files' contents durable, and leaves the files to the caller.
     pub(super) fn finish(mut self) -> Result<SegmentStats, StoreError> {
-        for file in self.files.iter_mut().filter(|file| file.kind == FileKind::TimeIndex) {
-            self.stats.closing_entry().iter().for_each(|entry| entry.encode(&mut file.buffer));
+        let (time, gap) = (self.stats.closing_entry(), GapEntry::new(self.stats.base, self.stats.bytes, self.reached));
+        for file in &mut self.files {
+            match file.kind {
+                FileKind::TimeIndex => time.iter().for_each(|entry| entry.encode(&mut file.buffer)),
+                FileKind::Gaps => gap.iter().for_each(|entry| entry.encode(&mut file.buffer)),
+                FileKind::Log | FileKind::OffsetIndex | FileKind::TransactionIndex | FileKind::Snapshot => {}
+            }
         }
         self.write()?;
         self.sync()?;

@@ -165,7 +165,7 @@ impl Pass {
         if let Some(batches) = self.batches.take() {
             return Ok(Some(batches));
         }
-        self.segment(self.at, self.end).map(|(segment, end)| Batches::new(segment, end)).transpose()
+        self.segment(self.at, self.end).map(|(segment, end)| Batches::new(&self.reader, segment, end)).transpose()
     }
 
     fn put_back(&mut self, batches: Batches) {
@@ -191,7 +191,8 @@ impl Pass {
                     full_at = Some(record.offset);
                 }
             });
-            mapped.map_err(|error| batches.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
+            mapped
+                .map_err(|error| batches.chain.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
         }
         if let Some(offset) = full_at {
             return Ok(self.end_mapping(offset));
@@ -233,13 +234,13 @@ impl Pass {
         let is_aborted = self.aborted.holds(&self.reader, &header)?;
         let place = Place { is_aborted, ends_segment: batches.is_done() && !merges };
         let fate = self.sieve.sift(batches.bytes()?, &header, place, &self.rules);
-        let fate = fate.map_err(|error| batches.segment.damaged(batches.pos, &error.to_string()))?;
+        let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
         let has_index_entry = is_aborted && header.is_control();
         match (&mut group.output, fate) {
             (None, Fate::Kept) if !merges && !has_index_entry => {}
             (None, _) => {
-                let (location, base) = (&batches.segment.location, batches.segment.base);
+                let (location, base) = (&batches.chain.segment.location, batches.chain.segment.base);
                 group.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
                 self.sieve = group.sieve.clone();
                 self.phase = Phase::Sifting(Some(group));
@@ -249,7 +250,7 @@ impl Pass {
             (Some(output), Fate::Rewritten(bytes)) => output.append(&bytes)?,
             (Some(_), Fate::Dropped) => {}
         }
-        group.files.extend(batches.is_done().then(|| Arc::clone(&batches.file)));
+        group.files.extend(batches.is_done().then(|| Arc::clone(&batches.chain.file)));
         let end = batches.end;
         self.put_back(batches);
         if place.ends_segment {

@@ -4,37 +4,23 @@ use std::sync::Arc;
 
 use crate::engine::Offset;
 use crate::engine::batch::Header;
-use crate::engine::log::scan::Expected;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::recover::verify_batch;
+use crate::store::log::chain::{Chain, Next};
 use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
-use crate::store::log::window::{View, Window, as_u64};
+use crate::store::log::window::{View, Window};
 use crate::store::log::{LogReader, ReadMode};
 
 /// The aborted transactions are loaded for this many offsets at a time, which bounds their memory.
 const ABORTED_OFFSETS: i64 = 1 << 15;
 
-/// Opens a segment's file without leaving it open in the segment, because a log may have thousands.
-pub(super) fn open(segment: &Segment) -> Result<Arc<dyn File>, StoreError> {
-    let path = segment.path();
-    segment.disk().open(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
-}
-
-pub(super) fn window(segment: &Segment, file: Arc<dyn File>, capacity: usize) -> Window {
-    Window::new(file, segment.path(), segment.bytes(), capacity)
-}
-
 /// Reads one sealed segment. Every batch is verified, because rewriting it would give damage a valid checksum.
 pub(super) struct Batches {
-    pub(super) segment: Arc<Segment>,
-    pub(super) file: Arc<dyn File>,
+    /// Its position is after the batch that was last returned.
+    pub(super) chain: Chain,
     window: Window,
     /// The position of the batch that was last returned.
     pub(super) pos: u64,
-    next_pos: u64,
-    expected: Expected,
     /// The offset at which the next segment begins.
     pub(super) end: Offset,
     /// Whether offsets were missing before a batch.
@@ -42,44 +28,46 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    pub(super) fn new(segment: &Arc<Segment>, end: Offset) -> Result<Self, StoreError> {
-        let file = open(segment)?;
+    pub(super) fn new(reader: &LogReader, segment: &Arc<Segment>, end: Offset) -> Result<Self, StoreError> {
+        let file = segment.open_apart()?;
         // Readahead would keep the disk busy while the cleaner rests, and commits would wait behind its large requests.
         file.stop_readahead().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
-        let window = window(segment, Arc::clone(&file), WALK_BYTES);
-        let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
-        Ok(Self { segment: Arc::clone(segment), file, window, pos: 0, next_pos: 0, expected, end, has_gaps: false })
+        // The progress file may be lost, so any segment may have gaps. A damaged base offset still shows in one that has
+        // none, as an overlap with the next batch or segment.
+        let chain = Chain::new(&reader.shared, segment, file, Some(end), end)?;
+        Ok(Self { window: chain.window(WALK_BYTES), chain, pos: 0, end, has_gaps: false })
     }
 
     /// Whether the segment's last batch has been returned.
     pub(super) fn is_done(&self) -> bool {
-        self.expected.next_offset >= self.end
+        self.chain.reached >= self.end
     }
 
     /// Moves to the next batch and returns its header.
     pub(super) fn advance(&mut self) -> Result<Header, StoreError> {
-        self.pos = self.next_pos;
-        // The progress file may be lost, so a gap is accepted anywhere. A damaged base offset still shows in a segment
-        // without gaps, as an overlap with the next batch or segment.
-        let expected = self.expected.across_gap(self.window.walk(self.pos)?.base_offset(), self.end);
-        self.has_gaps |= expected != self.expected;
-        let (header, size) = verify_batch(&mut self.window, self.pos, Some(expected))?
-            .map_err(|flaw| self.segment.damaged(self.pos, &format!("{flaw:?}")))?;
-        self.next_pos = self.pos.saturating_add(as_u64(size));
-        self.expected = Expected::after(&header);
-        if header.next_offset() > self.end || self.is_done() != (self.next_pos == self.window.end()) {
-            let why = format!("the segment does not end at offset {}, where the log continues", self.end);
-            return Err(self.segment.damaged(self.pos, &why));
+        self.pos = self.chain.pos;
+        if let Next::Batch(header, size) = self.chain.next(&mut self.window)? {
+            // The window then holds the very bytes that were verified. A second read could return others.
+            let View::Bytes(batch) = self.window.view(self.pos, size)? else {
+                return Err(self.chain.segment.damaged(self.pos, "cannot be read"));
+            };
+            self.chain.verify_bytes(&header, batch)?;
+            self.has_gaps |= header.base_offset != self.chain.reached;
+            self.chain.pass(&header, size);
+            if self.is_done() == (self.chain.pos == self.window.end()) {
+                return Ok(header);
+            }
         }
-        Ok(header)
+        let why = format!("the segment does not end at offset {}, where the log continues", self.end);
+        Err(self.chain.segment.damaged(self.pos, &why))
     }
 
     /// Returns the current batch.
     pub(super) fn bytes(&mut self) -> Result<&[u8], StoreError> {
-        let size = usize::try_from(self.next_pos.saturating_sub(self.pos)).unwrap_or(usize::MAX);
+        let size = usize::try_from(self.chain.pos.saturating_sub(self.pos)).unwrap_or(usize::MAX);
         match self.window.view(self.pos, size)? {
             View::Bytes(bytes) => Ok(bytes),
-            View::Short | View::WouldBlock => Err(self.segment.damaged(self.pos, "cannot be read")),
+            View::Short | View::WouldBlock => Err(self.chain.segment.damaged(self.pos, "cannot be read")),
         }
     }
 }

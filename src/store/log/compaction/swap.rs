@@ -1,6 +1,6 @@
 //! Replaces consecutive segments by the one that a pass has written, so that a crash at any point leaves either.
 //!
-//! 1. An empty `.swap` file names the offsets. The first segment loses its offset and time indexes, which can be rebuilt,
+//! 1. An empty `.swap` file names the offsets. The first segment loses its indexes, without which it is still readable,
 //!    and the progress file allows gaps. The directory is flushed.
 //! 2. The new file is renamed over the first segment, and the directory is flushed. This is the commit point.
 //! 3. The other segments are removed and the new indexes are renamed. The directory is flushed, and the `.swap` file is
@@ -31,8 +31,9 @@ use crate::store::log::{FileState, Log, LogReader, ReadMode};
 use crate::store::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
 
 /// The files that a pass writes for a segment.
-pub(super) const CLEANED_KINDS: [FileKind; 3] = [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex];
-const INDEX_KINDS: [FileKind; 2] = [FileKind::OffsetIndex, FileKind::TimeIndex];
+pub(super) const CLEANED_KINDS: [FileKind; 4] =
+    [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::Gaps];
+const INDEX_KINDS: [FileKind; 3] = [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::Gaps];
 
 /// What a pass asks the log's owner to store. Dropping it removes the files that it has not used.
 pub struct Change {
@@ -199,6 +200,7 @@ impl Log {
         if let Some(first) = new.old.first() {
             first.offsets.remove(disk)?;
             first.times.remove(disk)?;
+            first.gaps.remove(disk)?;
         }
         if progress == *self.shared.progress.lock() { location.sync_dir() } else { self.store_progress(progress) }?;
 
@@ -209,7 +211,7 @@ impl Log {
         let mut segments = self.shared.segments().to_vec();
         segments.splice(members, [Arc::new(segment)]);
         *self.shared.segments.write() = Arc::new(segments);
-        new.old.iter().for_each(|old| old.set_replaced());
+        new.old.iter().for_each(|old| old.set_removed());
         self.unfinished_swap.superseded.extend(new.old.iter().skip(1).map(|old| old.base));
         self.unfinished_swap.txn_index = Some(base);
         location.sync_dir()?;

@@ -58,7 +58,7 @@ HEALTH = [
     ),
     stat(
         "Partitions offline",
-        "Partitions that can be neither read nor written because their files are damaged. /readyz names each file "
+        "Partitions that are partly or wholly unreadable because their files are damaged. /readyz names each file "
         "and the position of the damage.",
         "sum(oncelog_partitions_offline{@})",
         at=steps((1, RED)),
@@ -356,6 +356,29 @@ STORAGE = [
         at=steps((1, YELLOW)),
         spark=False,
         width=6,
+    ),
+    series(
+        "Scrub",
+        "Bytes per second that the scrub reads from the device and verifies.",
+        [("sum by (instance) (rate(oncelog_scrub_bytes_total{@}[~]))", "{{instance}}")],
+        unit="Bps",
+        width=8,
+    ),
+    stat(
+        "Last scrub",
+        "Time since the scrub last finished reading all partitions; of several brokers, the longest. A broker that "
+        "has not finished one yet counts from its start.",
+        "max(time() - (oncelog_scrub_finished_timestamp_seconds{@} > 0 or oncelog_start_time_seconds{@}))",
+        unit="s",
+        spark=False,
+        width=8,
+    ),
+    series(
+        "Damaged partitions",
+        "The partitions in which a read, recovery or the scrub has found damage.",
+        [("max by (topic, partition) (oncelog_partition_damaged{@})", "{{topic}} {{partition}}")],
+        unit="short",
+        width=8,
     ),
     stat(
         "Unverified bytes",

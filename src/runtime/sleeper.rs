@@ -1,0 +1,54 @@
+//! Lets a background thread wait, and tells it when the broker is shutting down.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+use crate::clock::Clock;
+use crate::runtime::retention::SweepMessage;
+
+pub struct Sleeper {
+    clock: Clock,
+    messages: Receiver<SweepMessage>,
+}
+
+/// The broker is shutting down.
+pub(super) struct Stopped;
+
+impl Sleeper {
+    #[must_use]
+    pub fn new(clock: Clock, messages: Receiver<SweepMessage>) -> Self {
+        Self { clock, messages }
+    }
+
+    pub(super) fn clock(&self) -> Clock {
+        self.clock.clone()
+    }
+
+    pub(super) fn sleep_until(&self, mono_ms: i64) -> Result<(), Stopped> {
+        self.pause(Some(Duration::ZERO))?;
+        while self.clock.now().mono_ms < mono_ms {
+            self.pause(self.clock.sleep_until(mono_ms))?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a message, for at most `wait` if that is given.
+    pub(super) fn pause(&self, wait: Option<Duration>) -> Result<(), Stopped> {
+        let message = match wait {
+            Some(wait) => self.messages.recv_timeout(wait),
+            None => self.messages.recv().map_err(RecvTimeoutError::from),
+        };
+        match message {
+            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => Err(Stopped),
+            Ok(SweepMessage::Wake | SweepMessage::Now) | Err(RecvTimeoutError::Timeout) => Ok(()),
+        }
+    }
+}
+
+/// Where the processor is scarce, the calling thread gets about a tenth of what one that serves clients gets.
+pub(super) fn lower_priority(work: &str) {
+    // On Linux this changes the calling thread only.
+    if let Err(error) = rustix::process::nice(10) {
+        tracing::debug!("{work} runs at normal priority: {error}");
+    }
+}
