@@ -24,6 +24,7 @@ use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::catalog::CreateTopic;
 use crate::engine::partition::TxnProtocol;
 use crate::runtime::broker::Batch;
+use crate::runtime::messages::CoordinatorMessage;
 use crate::wire::Api;
 
 struct Socket {
@@ -96,11 +97,11 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         assert!(start(job.as_mut()).await.is_none());
         jobs.push(job);
     }
-    // The first grant of a partition waits for the journal.
-    let unflushed = ctx.broker.router().partitions.commits().batching();
+    // Behind this message, the addition is left to the coordinator's own thread.
+    ctx.broker.router().coordinator.push(CoordinatorMessage::Wake);
     let mut handled = pin!(handle(&ctx, &call));
     let early = start(handled.as_mut()).await;
-    drop((earlier, gate, jobs, unflushed));
+    drop((earlier, gate, jobs));
     let reply = match early {
         Some(reply) => reply,
         None => handled.await,
@@ -109,12 +110,24 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
     (next_offset(&ctx, topic).await == 1, socket.looks.load(Ordering::Relaxed) > 0)
 }
 
+/// Returns whether a batch that waited was stored. The coordinator's thread can be so quick that there is no wait.
+async fn is_stored_after(wait: Wait, acks: i16, is_closed: bool) -> bool {
+    for _ in 0..100 {
+        let (is_stored, has_looked) = produce(wait, acks, is_closed).await;
+        if has_looked {
+            return is_stored;
+        }
+        assert_eq!(wait, Wait::ImplicitAdd, "the socket was not asked");
+    }
+    panic!("the socket was never asked after {wait:?}");
+}
+
 #[tokio::test]
 async fn a_batch_that_waited_is_stored_only_if_its_client_is_still_there() {
     for wait in [Wait::EarlierBatch, Wait::CodecSlot, Wait::ImplicitAdd] {
-        assert_eq!(produce(wait, -1, false).await, (true, true), "{wait:?}");
-        assert_eq!(produce(wait, -1, true).await, (false, true), "{wait:?}");
-        assert_eq!(produce(wait, 0, true).await.0, wait != Wait::ImplicitAdd, "{wait:?} with acks=0");
+        assert!(is_stored_after(wait, -1, false).await, "{wait:?}");
+        assert!(!is_stored_after(wait, -1, true).await, "{wait:?}");
+        assert_eq!(is_stored_after(wait, 0, true).await, wait != Wait::ImplicitAdd, "{wait:?} with acks=0");
     }
 }
 
