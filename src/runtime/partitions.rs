@@ -16,7 +16,7 @@ use crate::engine::batch::Header;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::Incarnations;
 use crate::engine::partition::MarkerRequest;
-use crate::engine::{Now, PartitionId, Producer, TransactionalId};
+use crate::engine::{Now, Offset, PartitionId, Producer, TransactionalId};
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::group_commit::GroupCommit;
@@ -28,6 +28,8 @@ use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush}
 use crate::runtime::router::Router;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
+use crate::store::error::is_failed_read;
+use crate::store::log::{LogRead, ReadMode};
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 
@@ -110,6 +112,8 @@ pub struct Partitions {
     inline_from_mono_ms: AtomicI64,
     /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
     damages: Mutex<BTreeMap<PartitionId, String>>,
+    /// For each partition whose only damage is a read that the device refused, the offset of that read.
+    failed_reads: Mutex<BTreeMap<PartitionId, Offset>>,
     waiting_for_space: Mutex<BTreeSet<PartitionId>>,
     /// Deleted partitions whose directory may still exist.
     deleted: Mutex<Vec<Arc<Slot>>>,
@@ -127,6 +131,7 @@ impl Partitions {
             flushing: AtomicUsize::new(0),
             inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
+            failed_reads: Mutex::default(),
             waiting_for_space: Mutex::default(),
             deleted: Mutex::default(),
         }
@@ -289,11 +294,42 @@ impl Partitions {
     #[must_use]
     pub fn record_unreadable(&self, part: PartitionId, why: &str) -> bool {
         let mut damages = self.damages.lock();
-        let is_new = !damages.contains_key(&part) && self.slot(part).is_some();
+        let replaces = self.failed_reads.lock().remove(&part).is_some();
+        let is_new = (replaces || !damages.contains_key(&part)) && self.slot(part).is_some();
         if is_new {
             damages.insert(part, why.to_owned());
         }
         is_new
+    }
+
+    /// Like [`record_unreadable`](Self::record_unreadable), for a read at offset `from`. If the device refused it, the
+    /// record lasts only until [`retry_failed_reads`](Self::retry_failed_reads) succeeds there.
+    #[must_use]
+    pub fn record_unreadable_at(&self, part: PartitionId, from: Offset, why: &str) -> bool {
+        if !is_failed_read(why) {
+            return self.record_unreadable(part, why);
+        }
+        let mut damages = self.damages.lock();
+        let is_new = !damages.contains_key(&part) && self.slot(part).is_some();
+        if is_new {
+            damages.insert(part, why.to_owned());
+            self.failed_reads.lock().insert(part, from);
+        }
+        is_new
+    }
+
+    /// Repeats the reads that the device refused, so that an error which has passed does not leave the broker unready.
+    pub fn retry_failed_reads(&self) {
+        let failed = self.failed_reads.lock().clone();
+        for (part, from) in failed {
+            if self.slot(part).is_some_and(|slot| !is_readable_at(&slot.shared, from)) {
+                continue;
+            }
+            let mut damages = self.damages.lock();
+            if self.failed_reads.lock().remove(&part).is_some() && damages.remove(&part).is_some() {
+                tracing::info!(part = part.0, from, "a read that failed succeeds again");
+            }
+        }
     }
 
     /// Returns the number of partitions that are partly or wholly unreadable.
@@ -333,6 +369,14 @@ impl Partitions {
     pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
     }
+}
+
+/// Whether a consumer would get the batch at `from`, or at the log start if that has passed it.
+fn is_readable_at(shared: &SharedPartition, from: Offset) -> bool {
+    let (Some(reader), view) = (shared.reader(), shared.published()) else { return false };
+    let (from, limit, mode) = (from.max(view.log_start), view.high_watermark, ReadMode::Block);
+    let read = LogRead { from, limit, max_bytes: 1 << 20, at_least_one: true, memory_bytes: 1 << 20, mode };
+    view.availability == Availability::Open && reader.read(&read).is_ok() && reader.aborted(from, limit, mode).is_ok()
 }
 
 /// Turns and flushes.
@@ -486,6 +530,7 @@ impl Partitions {
     fn record_damage(&self, lifecycle: &Lifecycle, was_damaged: bool) {
         match lifecycle.why_damaged() {
             Some(why) if !was_damaged => {
+                self.failed_reads.lock().remove(&lifecycle.part());
                 self.damages.lock().insert(lifecycle.part(), why.to_owned());
             }
             None if was_damaged => {

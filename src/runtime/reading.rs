@@ -336,12 +336,12 @@ impl Broker {
     ) -> Result<T, Refusal> {
         readable.validate_read(from, done).map_err(|failure| match failure {
             ReadFailure::Refused(refusal) => refusal,
-            ReadFailure::Failed(error) => self.unreadable(readable.part, error),
+            ReadFailure::Failed(error) => self.unreadable(readable.part, from, error),
         })
     }
 
     /// Reports a read error. Damage is logged only once per partition, because clients keep retrying.
-    pub(super) fn unreadable(&self, part: PartitionId, error: StoreError) -> Refusal {
+    pub(super) fn unreadable(&self, part: PartitionId, from: Offset, error: StoreError) -> Refusal {
         match error {
             // These errors are temporary and do not indicate damage.
             StoreError::Full(why) | StoreError::Busy(why) => {
@@ -351,7 +351,7 @@ impl Broker {
                 }
             }
             StoreError::Damaged(why) => {
-                if self.router().partitions.record_unreadable(part, &why) {
+                if self.router().partitions.record_unreadable_at(part, from, &why) {
                     tracing::error!(part = part.0, why, "part of a partition cannot be read");
                 }
             }

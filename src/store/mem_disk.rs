@@ -126,6 +126,12 @@ impl MemDisk {
         self.tree.lock().used_bytes()
     }
 
+    /// Whether a failed write-back will be reported to a later flush of some file.
+    #[must_use]
+    pub fn has_unreported_error(&self) -> bool {
+        self.tree.lock().has_unreported_error()
+    }
+
     /// Returns the live image of a file.
     pub fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.tree.lock().with_file(path, |file| file.live.clone())

@@ -173,6 +173,10 @@ impl Tree {
         }
     }
 
+    pub(super) fn has_unreported_error(&self) -> bool {
+        self.0.iter().any(|node| matches!(node, Node::File(file) if file.unreported.is_some()))
+    }
+
     pub(super) fn sync_all(&mut self) {
         for node in &mut self.0 {
             match node {

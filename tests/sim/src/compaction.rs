@@ -233,6 +233,13 @@ impl World<'_> {
         if self.dice.once_in(500) {
             let operation = self.dice.pick(&[Operation::Write, Operation::Create]);
             self.harness.disk.faults().add(Rule::once(operation, &path, DiskFault::NoSpace));
+        } else if self.dice.once_in(700) {
+            let operation = self.dice.pick(&[Operation::Open, Operation::Create, Operation::List]);
+            let times = Some(self.dice.pick(&[1, 4]));
+            self.harness.disk.faults().add(Rule { times, ..Rule::once(operation, "table-0", DiskFault::TooManyFiles) });
+        } else if self.dice.once_in(1_500) {
+            let operation = self.dice.pick(&[Operation::Read, Operation::Stat, Operation::Rename]);
+            self.harness.disk.faults().add(Rule::once(operation, "table-0", DiskFault::NoMemory));
         } else if self.dice.once_in(4_000) {
             self.fatal = true;
             self.harness.disk.faults().add(Rule::once(Operation::Sync, &path, DiskFault::Io));

@@ -414,11 +414,15 @@ impl Run {
         assert_eq!(self.harness.broken, None, "P8: the process ends in the calm");
     }
 
-    /// Runs until the broker has noticed every failed write-back, and has put every partition back into service.
+    /// Runs until every partition is back in service. A failed write-back that nothing has reported yet could end the
+    /// process at any later time, so a power cut brings that forward.
     fn outlast_failures(&mut self) {
         let end_ms = self.now_ms + 2 * CALM_MS;
         self.harness.settle();
         self.restart_if_failed();
+        if self.harness.disk.has_unreported_error() {
+            self.cut_power();
+        }
         while let Some(part) = self.harness.find(|entry| entry.lifecycle.why_damaged().is_some()) {
             assert!(self.now_ms < end_ms, "P6: {:?}", self.harness.parts[&part].lifecycle.why_damaged());
             for _ in 0..30 {

@@ -1,15 +1,20 @@
 //! A failed call is never taken for an answer, and nothing stays stuck once the calls succeed again.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
+use crate::clock::Clock;
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::build::{HarnessOptions, source};
 use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
 use crate::runtime::messages::Reply;
-use crate::runtime::partition::published::Availability;
+use crate::runtime::partition::PartitionOwner;
+use crate::runtime::partition::published::{Availability, SharedPartition};
+use crate::runtime::partitions::Partitions;
+use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::log::dirs_with_records;
@@ -169,6 +174,35 @@ fn a_single_failed_read_does_not_take_a_partition_out_of_service() {
         harness.disk.faults().add(Rule::once(operation, "", DiskFault::Io));
         assert_eq!(harness.plain("y", p), Ok(1), "{operation:?}");
         assert_eq!(harness.disk.faults().struck(), 1, "{operation:?}");
+    }
+}
+
+#[test]
+fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
+    let StoreError::Damaged(failed) = StoreError::from_read("t-0", &DiskFault::Io.error()) else {
+        panic!("not damage")
+    };
+    let flipped = "t-0 at byte 0: a wrong checksum";
+    for (errors, stays) in
+        [([&failed, &failed].map(String::as_str), false), ([&failed, flipped], true), ([flipped, &failed], true)]
+    {
+        let (mut harness, p, ..) = ready(HarnessOptions::default());
+        harness.plain("x", p).unwrap();
+        let row = *harness.owner.as_ref().unwrap().state.part(p).unwrap();
+        let source = source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap();
+        let (settings, shared) = (harness.part_settings.clone(), Arc::new(SharedPartition::unloaded(0)));
+        let owner = PartitionOwner::load(p, source, settings.clone(), Arc::clone(&shared), harness.now).unwrap();
+        owner.publish();
+        let partitions = Partitions::new(settings, Clock::manual(0));
+        partitions.add_loaded(p, shared, owner, Vec::new(), Vec::new());
+        let logged = errors.map(|why| partitions.record_unreadable_at(p, 0, why));
+        assert_eq!(logged, [true, errors[1] == flipped], "{errors:?}");
+        harness.disk.faults().add(Rule::always(Operation::Read, ".log", DiskFault::Io));
+        partitions.retry_failed_reads();
+        assert_eq!(partitions.damaged(), 1, "{errors:?}");
+        harness.disk.faults().clear();
+        partitions.retry_failed_reads();
+        assert_eq!(partitions.damages(), Vec::from_iter(stays.then_some(flipped)), "{errors:?}");
     }
 }
 

@@ -96,6 +96,12 @@ impl Run {
         }
     }
 
+    pub(super) fn cut_power(&mut self) {
+        self.history.may_lose_written();
+        self.begin_again(self.harness.disk.crash(PowerCut::LoseAll));
+        self.restart_if_failed();
+    }
+
     fn cut(&mut self) -> PowerCut {
         let seed = self.dice.draw();
         match self.dice.roll(6) {
