@@ -47,6 +47,8 @@ pub enum Bug {
     UnopenedSealedAtZero,
     /// A flush of the whole file system is trusted although an earlier one failed.
     SyncfsErrorForgotten,
+    /// A segment whose file is missing is taken for one that retention has deleted.
+    MissingSegmentSkipped,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
@@ -73,8 +75,11 @@ pub const ALL: [(Bug, &str); 19] = [
 ];
 
 /// The bugs that take a failure for an answer, which the simulator's sweep must find.
-pub const OF_FAILURES: [(Bug, &str); 2] =
-    [(Bug::UnopenedSealedAtZero, "unopened-sealed-at-zero"), (Bug::SyncfsErrorForgotten, "syncfs-error-forgotten")];
+pub const OF_FAILURES: [(Bug, &str); 3] = [
+    (Bug::UnopenedSealedAtZero, "unopened-sealed-at-zero"),
+    (Bug::SyncfsErrorForgotten, "syncfs-error-forgotten"),
+    (Bug::MissingSegmentSkipped, "missing-segment-skipped"),
+];
 
 /// Whether the bug is enabled, which it never is outside the simulator.
 #[cfg(not(simulator))]

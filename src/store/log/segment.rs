@@ -195,10 +195,12 @@ impl Segment {
                 *slot = Some(Arc::clone(&file));
                 Ok(Handle::File(file))
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => match self.is_removed() {
-                true => Ok(Handle::Gone),
-                false => Err(self.damaged(0, "the file is missing")),
-            },
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                match self.is_removed() || is_in(Bug::MissingSegmentSkipped) {
+                    true => Ok(Handle::Gone),
+                    false => Err(self.damaged(0, "the file is missing")),
+                }
+            }
             Err(error) => Err(StoreError::from_read(&path_text(&self.path()), &error)),
         }
     }

@@ -140,7 +140,8 @@ fn the_sweep_finds_each_failure_that_is_taken_for_an_answer() {
         let script = Some(match bug {
             Bug::UnopenedSealedAtZero => "restart",
             Bug::SyncfsErrorForgotten => "settle",
-            _ => "retention",
+            Bug::MissingSegmentSkipped => "retention",
+            other => panic!("no script is named for {other:?}"),
         });
         let report = sweep::run(Selection { script, violations_max: 1, ..Selection::ALL }, threads(), Some(bug));
         let found = report.violations.first().unwrap_or_else(|| panic!("{name} is put back and not found"));
