@@ -6,6 +6,7 @@ mod troubles;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::checks::after_start::Excuses;
 use crate::checks::p7_memory::Unseen;
 use crate::checks::{FinalState, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
 use crate::dice::Dice;
@@ -45,6 +46,7 @@ pub struct Run {
     history: History,
     readers: Readers,
     unseen: Unseen,
+    excuses: Excuses,
     coverage: steps::Coverage,
     processes: Vec<Process>,
     plains: Vec<Plain>,
@@ -80,6 +82,7 @@ impl Run {
         let inputs = harness.topic("in", i32::try_from(GROUPS.len()).unwrap());
         let outputs = harness.topic("out", 3);
         let mut run = Self {
+            excuses: Excuses { has_tools: swarm.operator > 0, ..Excuses::default() },
             swarm,
             harness,
             turns: 0,

@@ -137,13 +137,13 @@ fn a_sample_of_the_sweep() {
 #[test]
 fn the_sweep_finds_each_failure_that_is_taken_for_an_answer() {
     for (bug, name) in OF_FAILURES {
-        let script = Some(match bug {
-            Bug::UnopenedSealedAtZero => "restart",
-            Bug::SyncfsErrorForgotten => "settle",
-            Bug::MissingSegmentSkipped => "retention",
+        let (script, every) = match bug {
+            Bug::UnopenedSealedAtZero => (Some("restart"), SWEEP_EVERY),
+            Bug::SyncfsErrorForgotten => (Some("settle"), 1),
+            Bug::MissingSegmentSkipped => (Some("retention"), 1),
             other => panic!("no script is named for {other:?}"),
-        });
-        let report = sweep::run(Selection { script, violations_max: 1, ..Selection::ALL }, threads(), Some(bug));
+        };
+        let report = sweep::run(Selection { script, every, skip: 0, violations_max: 1 }, threads(), Some(bug));
         let found = report.violations.first().unwrap_or_else(|| panic!("{name} is put back and not found"));
         say(&format!("{name}: {} point {}: {:.160}", found.script, found.point, found.what));
         let alone = sweep::run(Selection { script, every: usize::MAX, skip: found.point, violations_max: 1 }, 1, None);

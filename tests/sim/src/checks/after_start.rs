@@ -1,15 +1,29 @@
 //! Checks the journal's guarantees after startup, before the coordinator's first turn.
 
+use std::collections::BTreeSet;
+
 use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::History;
 use crate::runtime::harness::Harness;
 use crate::runtime::partition::published::Availability;
 
-/// Checks every partition that is open. With `has_tools`, an abort marker may be a tool's, which has no decision.
-pub fn check(harness: &Harness, history: &History, has_tools: bool) {
+/// What may explain a marker that the coordinator's state does not.
+#[derive(Debug, Default)]
+pub struct Excuses {
+    /// An abort marker may be a tool's, which has no decision.
+    pub has_tools: bool,
+    /// The partitions that have been out of service. A deferred marker is written after the producer's next transaction
+    /// has begun, and the abort of an orphan raises the epoch. The final checks still cover their transactions.
+    pub late: BTreeSet<PartitionId>,
+}
+
+/// Checks every partition that is open.
+pub fn check(harness: &Harness, history: &History, excuses: &Excuses) {
     for part in harness.parts.keys().filter(|part| harness.published(**part).availability == Availability::Open) {
         answered_batches_are_in_the_log(harness, history, *part);
-        markers_have_decisions(harness, *part, has_tools);
+        if !excuses.late.contains(part) {
+            markers_have_decisions(harness, *part, excuses.has_tools);
+        }
     }
 }
 

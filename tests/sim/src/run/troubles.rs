@@ -138,7 +138,17 @@ impl Run {
             let (path, after) = (self.dice.pick(&["", "out-", "out-", "out-0"]), self.dice.pick(&[0, 0, 1, 3, 8, 20]));
             disk.faults().add(Rule { path: path.to_owned(), after, ..self.failing_calls() });
         }
+        let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.why_damaged().is_some());
+        self.excuses.late.extend(damaged.map(|(part, _)| *part));
         self.harness.restart(disk, usize::MAX);
+        if self.is_struck() {
+            let closed = self
+                .harness
+                .parts
+                .iter()
+                .filter(|(_, entry)| entry.lifecycle.owner().is_none() || entry.lifecycle.waits_for_space());
+            self.excuses.late.extend(closed.map(|(part, _)| *part));
+        }
         self.edge.broker_gone(&mut self.dice);
         self.harness.replies.clear();
         for process in &mut self.processes {
@@ -157,7 +167,7 @@ impl Run {
         if self.harness.broken.is_none() {
             self.unseen.all(&self.harness);
             invariants::nothing_hangs(&self.harness);
-            after_start::check(&self.harness, &self.history, self.swarm.operator > 0);
+            after_start::check(&self.harness, &self.history, &self.excuses);
             self.read();
         }
     }
