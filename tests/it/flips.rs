@@ -137,7 +137,7 @@ fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
         end(&mut server, [State::Stopped, State::Killed][dice.below(2)]);
     }
     let mut rows = vec![format!("{:12} {worst:?}", if kind.is_empty() { "other" } else { kind })];
-    if kind == ".log" {
+    if kind == ".log" || (worst == Outcome::Error && place.contains('/')) {
         let how = [&["--from", "sound"][..], &["--give-up"]][dice.below(2)];
         *story += &format!(", repair {}", how[0]);
         command(program, &server, &[&["repair", "data"], how].concat());

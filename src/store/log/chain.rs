@@ -124,8 +124,9 @@ impl Chain {
         }
         if header.leader_epoch != self.epoch.0 {
             let (found, recorded) = (header.leader_epoch, self.epoch.0);
-            let why =
-                format!("the batch at offset {base_offset} has leader epoch {found}, but {EPOCHS_FILE} has {recorded}");
+            let why = format!(
+                "the batch at offset {base_offset} has leader epoch {found}, but {EPOCHS_FILE} has {recorded}; either may be damaged"
+            );
             return Err(self.segment.damaged(self.pos, &why));
         }
         Ok(size)

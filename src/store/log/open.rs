@@ -188,6 +188,7 @@ impl Log {
             // The stored counts are wrong even if no index has entries left to write.
             log.aborted_counts = FileState::Changed;
         }
+        log.add_missing_checksums()?;
         Ok((log, opened))
     }
 

@@ -62,7 +62,10 @@ impl Scrub {
     /// Verifies at least one batch, and no more once `step_bytes` are reached. Returns their size, or `None` when the
     /// scrub is done.
     pub fn step(&mut self, step_bytes: u64) -> Result<Option<u64>, StoreError> {
-        self.from = self.from.max(self.reader.first_base());
+        let first_base = self.reader.first_base();
+        if first_base > self.from {
+            (self.from, self.current) = (first_base, None);
+        }
         if self.from >= self.limit {
             return Ok(None);
         }

@@ -55,6 +55,15 @@ impl Log {
         Ok(())
     }
 
+    /// Has the next checkpoint add the checksums that an earlier release did not store.
+    pub(super) fn add_missing_checksums(&mut self) -> Result<(), StoreError> {
+        let has_entries = self.shared.segments().iter().any(|segment| !segment.aborted.is_new());
+        if has_entries && read_counts(&self.shared.location)?.values().any(|counted| counted.sum.is_none()) {
+            self.aborted_counts = FileState::Changed;
+        }
+        Ok(())
+    }
+
     /// Removes a segment from the counts file. Returns whether it was there.
     pub(super) fn forget_count(&self, base: Offset) -> Result<bool, StoreError> {
         let mut counts = read_counts(&self.shared.location)?;

@@ -3,6 +3,7 @@
 use super::compact::{Act, Compacted};
 use super::*;
 use crate::store::disk::Disk;
+use crate::store::faults::{DiskFault, Operation, Rule};
 
 /// The logs to damage, with the offset of each of their batches.
 struct Sample {
@@ -187,6 +188,33 @@ fn the_scrub_finds_every_flipped_bit_and_nothing_else() {
             assert!(matches!(unopened(&disk), Err(StoreError::Damaged(_))), "without {}", path.display());
         }
     }
+}
+
+#[test]
+fn retention_between_two_steps_of_the_scrub_is_not_damage() {
+    for steps in 1..=3 {
+        let sample = Sample::plain();
+        let (mut log, ..) = open(&sample.disk, sample.facts()).unwrap();
+        let (second, mut begun) = (log.extents()[1].base, Scrub::new(log.reader(), 0, sample.end));
+        (0..steps).for_each(|_| assert!(begun.step(500).unwrap().is_some()));
+        log.drop_below(second);
+        log.unlink(1).unwrap();
+        // A direct read opens the file by name, so it would fail now.
+        sample.disk.faults().add(Rule::always(Operation::Read, &format!("{:020}.log", 0), DiskFault::Io));
+        assert_eq!(scrub(begun).unwrap(), sample.from(second).len() as u64, "after {steps} steps");
+    }
+}
+
+#[test]
+fn a_transaction_index_of_an_earlier_release_gets_its_checksum() {
+    let sample = Sample::plain();
+    let counts = paths(&sample.disk, COUNTS_FILE).remove(0);
+    let with_sums = sample.disk.content(&counts).unwrap();
+    let first_sum = String::from_utf8(with_sums.clone()).unwrap().find("crc32c").unwrap();
+    sample.disk.damage(&counts, |bytes| bytes.truncate(first_sum)).unwrap();
+    let (log, opened, state) = open(&sample.disk, sample.facts()).unwrap();
+    log.close(&state.0.snapshot()).unwrap();
+    assert_eq!((opened.aborted, sample.disk.content(&counts).unwrap()), (TxnIndexes::Intact, with_sums));
 }
 
 #[test]
