@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Dependencies;
 use oncelog::telemetry;
-use oncelog::{backup, demo, dev_certs, doctor, server, verify};
+use oncelog::{backup, demo, dev_certs, doctor, repair, server, verify};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 #[global_allocator]
@@ -111,9 +112,9 @@ fn run() -> Result<(), Failure> {
         }
         Command::Backup(args) => back_up(&args, &flags),
         Command::Restore(args) => {
-            let data_dir = args.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;
+            let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;
             let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
-            print(backup::restore(&args.backup, &data_dir, old))
+            print(backup::restore(&args.backup, &data_dir, old, &verify::damage_in))
         }
         Command::Topic(args) => print(args.run()),
         Command::Group(args) => print(args.run()),
@@ -122,17 +123,17 @@ fn run() -> Result<(), Failure> {
         Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
         Command::Doctor(args) => Ok(doctor::run(&args, &mut io::stdout())?),
         Command::Demo(args) => Ok(demo::run(&args, &mut io::stdout())?),
-        Command::Verify(args) => {
-            let root = match &args.dir {
-                Some(dir) => dir.clone(),
-                None => load(&flags)?.config.data_dir,
-            };
-            Ok(verify::run(&args, &root, &mut io::stdout())?)
-        }
+        Command::Verify(args) => Ok(verify::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
+        Command::Repair(args) => Ok(repair::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
         Command::Completions(args) => Ok(io::stdout().write_all(&args.script())?),
         Command::Version => Ok(writeln!(io::stdout(), "oncelog {}", env!("CARGO_PKG_VERSION"))?),
         Command::Help(text) => Ok(io::stdout().write_all(text.as_bytes())?),
     }
+}
+
+/// Returns the directory that the command names, or else the configured one.
+fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError> {
+    named.map_or_else(|| Ok(load(flags)?.config.data_dir), |dir| Ok(dir.to_path_buf()))
 }
 
 fn back_up(args: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
@@ -143,7 +144,7 @@ fn back_up(args: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
         (Err(error), None) => return Err(error.into()),
     };
     let (port, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
-    print(backup::backup(&args.target, &backup::AdminAccess { port, operator }, data_dir.as_deref()))
+    print(backup::backup(args, &backup::AdminAccess { port, operator }, data_dir.as_deref(), &verify::damage_in))
 }
 
 /// Returns the admin port, from the argument or else the configuration, and the operator's name.

@@ -96,6 +96,11 @@ const LAYERS: &[Layer] = &[
         may_use: &["verify", "backup", "cli", "store", "engine", "clock"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
+    Layer {
+        part: "repair",
+        may_use: &["repair", "verify", "backup", "cli", "store", "engine", "clock"],
+        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite", "std::fs"],
+    },
     Layer { part: "dev_certs", may_use: &["auth", "clock", "config"], may_not_hold: &["rusqlite", "tokio"] },
     Layer { part: "http_client", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
     Layer { part: "clock", may_use: &["engine"], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },

@@ -1,5 +1,7 @@
 """Disk alerts, caused on a small volume that is full, slow or damaged."""
 
+import shutil
+
 from confluent_kafka import Producer
 
 import load
@@ -106,11 +108,11 @@ def start_slow(stage: Stage) -> None:
 
 
 def offline(stage: Stage) -> None:
-    """A byte of committed data is corrupted, once with a backup of the file and once without."""
+    """A byte of committed data is corrupted, once with a backup and once without."""
     # A journal would still hold these records and repair them.
     service = stage.broker(["storage.journal_bytes=0"])
     load.make_topic(service.bootstrap, TOPIC, 1)
-    copy = stage.folder / "sound.log"
+    copy = stage.folder / "backup"
 
     def decay() -> None:
         writer = load.producer(service.bootstrap, "payments-writer-1")
@@ -118,17 +120,18 @@ def offline(stage: Stage) -> None:
         load.write(writer, TOPIC, 50)
         writer.commit_transaction(20)
         service.kill()
-        copy.write_bytes(damage(log(service.data, TOPIC)))
+        shutil.copytree(service.data, copy, dirs_exist_ok=True)
+        damage(log(service.data, TOPIC))
         service.begin()
 
     decay()
     stage.begins()
     stage.fires()
-    stage.follow(cases=["You have an identical copy of the file", "In every case"], finds={"COPY": str(copy)})
+    stage.follow(cases=["You have a backup", "In every case"], finds={"BACKUP": str(copy)})
     stage.clears()
     decay()
     stage.becomes("fires again", lambda state: state == "firing")
-    stage.follow(cases=["You have neither", "In every case"])
+    stage.follow(cases=["You have no backup of the damaged batches", "In every case"])
     stage.becomes("clears again", lambda state: state != "firing")
 
 

@@ -122,7 +122,7 @@ def markers_stuck(stage: Stage) -> None:
     stage.begins()
     stage.fires(survives=True)
     stage.follow(cases=["A partition is damaged"])
-    stage.follow(cases=["You have neither", "In every case"], alert="OncelogPartitionOffline")
+    stage.follow(cases=["The topic's records do not matter", "In every case"], alert="OncelogPartitionOffline")
     stage.clears()
 
 

@@ -26,7 +26,7 @@ pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String
     if absolute.ancestors().find_map(|dir| dir.canonicalize().ok()).is_some_and(|dir| dir.starts_with(&below)) {
         return Err(format!("{label} is the backup itself, or is inside it: name another directory"));
     }
-    if data_dir.join(manifest::NAME).exists() {
+    if super::is_backup(data_dir) {
         return Err(format!(
             "{label} has a {}, so it is a backup, and is left as it is: name another directory",
             manifest::NAME

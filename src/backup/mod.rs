@@ -15,35 +15,44 @@ mod target;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 
+use crate::cli::Backup;
 use crate::clock::Clock;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
 use crate::store::meta::accept_backup;
-use crate::store::names::{InBackup, META, META_WAL, root_file};
+use crate::store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
 use crate::store::os_disk::OsDisk;
 pub use lease::AdminAccess;
 use lease::Lease;
 pub use manifest::differences;
 use manifest::{BackupFile, Manifest};
 use partition::PartitionCopy;
-pub use restore::{OldData, refuse_unfinished, restore};
+pub use restore::{OldData, give_to_owner, refuse_unfinished, restore};
 use target::BackupDir;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Copies the data directory of the broker at `admin` to `target` and returns a summary to print. `data_dir` is tried
-/// if the broker's own path does not lead to its directory here. A failure leaves no backup.
-pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Result<String, String> {
+/// Reads all of a backup as `oncelog verify` does, and describes each damaged place.
+pub type FindDamage<'a> = &'a dyn Fn(&Path) -> Result<Vec<String>, String>;
+
+/// Copies the data directory of the broker at `admin`, verifies the copy and returns a summary to print. `data_dir` is
+/// tried if the broker's own path does not lead to its directory here. A failure leaves no backup.
+pub fn backup(
+    Backup { target, even_damaged, .. }: &Backup,
+    admin: &AdminAccess,
+    data_dir: Option<&Path>,
+    find_damage: FindDamage<'_>,
+) -> Result<String, String> {
     let (clock, interrupted) = (Clock::system(), interruptible()?);
     let began = clock.exact();
     let backup_dir = BackupDir::create(target)?;
-    let (lease, begun) = Lease::begin(admin, interrupted)?;
+    let (lease, begun) = Lease::begin(admin, Arc::clone(&interrupted))?;
     let root = find_data_dir(&begun, data_dir)?;
     let mut manifest =
         Manifest::new(begun.release.clone(), begun.cluster_id.clone(), begun.moment_unix_ms, begun.partitions.len());
@@ -61,7 +70,22 @@ pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Re
     }
     let held = lease.end().map_err(|why| format!("the copy is incomplete and is removed: {why}"))?;
     apply_truncations(&held, &backup_dir.disk, &mut manifest)?;
+    manifest.files.append(&mut record_ends(&begun, &held, &backup_dir.disk)?);
+    // The broker is not held up by this, and the copy is what a restore will depend on.
+    let damage = find_damage(backup_dir.root())?.join("\n");
+    if interrupted.load(Ordering::Relaxed) {
+        return Err("interrupted".to_owned());
+    }
+    if !damage.is_empty() && !even_damaged {
+        return Err(format!(
+            "the broker's files are damaged, so no backup was made:\n{damage}\nStop the broker and run `oncelog repair`, or keep \
+             a damaged copy with --even-damaged"
+        ));
+    }
     backup_dir.finish(&manifest)?;
+    if !damage.is_empty() {
+        print_progress(&format!("the backup is damaged, as the broker's files are:\n{damage}"));
+    }
     let shared = manifest.files.iter().filter(|file| file.crc32c.is_none()).map(|file| file.bytes).sum();
     Ok(format!(
         "{}: {} partitions and {} as of {}, {} of it shared with the broker's own files; made in {:.1} s, in which the broker \
@@ -139,6 +163,22 @@ fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifes
         file.bytes = cut.bytes;
     }
     Ok(())
+}
+
+/// Records where each open log ended. Otherwise damage in its last batches would pass for a write that a crash tore.
+fn record_ends(begun: &BackupStart, held: &BackupLease, disk: &dyn Disk) -> Result<Vec<BackupFile>, String> {
+    let whole = begun.partitions.iter().filter(|files| held.cut.iter().all(|cut| cut.dir != files.dir));
+    let mut written = Vec::new();
+    for (dir, end) in whole.filter_map(|files| Some((&files.dir, files.end.filter(|end| *end > 0)?))) {
+        written.push(copy::write(disk, &Path::new(dir).join(format!("{end:020}{PROVEN_END_SUFFIX}")), &[])?);
+    }
+    Ok(written)
+}
+
+/// Whether `oncelog backup` made this directory.
+#[must_use]
+pub fn is_backup(dir: &Path) -> bool {
+    dir.join(manifest::NAME).exists()
 }
 
 /// Returns a flag that SIGINT and SIGTERM set, so that the command can clean up before it exits.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::copy::{CancelCheck, copy, read, write};
 use super::manifest::BackupFile;
@@ -12,12 +13,12 @@ use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_
 use crate::http::backup::PartitionFiles;
 use crate::store::disk::Disk;
 use crate::store::log::TxnIndexCopies;
-use crate::store::names::{COUNTS_FILE, InBackup, METADATA_FILE, partition_file};
+use crate::store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};
 use crate::store::os_disk::OsDisk;
 
 pub(super) struct PartitionCopy<'a> {
     files: &'a PartitionFiles,
-    from: OsDisk,
+    from: Arc<OsDisk>,
     to: OsDisk,
     pub(super) copied: Vec<BackupFile>,
 }
@@ -35,7 +36,7 @@ impl<'a> PartitionCopy<'a> {
         });
         let from = from.map_err(|error| unreadable_message(dir, error.kind()))?;
         let to = OsDisk::new(&target.join(dir)).map_err(|error| format!("{dir} cannot be created: {error}"))?;
-        Ok(Self { files, from, to, copied: Vec::new() })
+        Ok(Self { files, from: Arc::new(from), to, copied: Vec::new() })
     }
 
     /// Copies all files except producer snapshots that are newer than the backup point. Snapshots are read before the
@@ -48,7 +49,10 @@ impl<'a> PartitionCopy<'a> {
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
             self.copy_small(&file_name(offset, FileKind::Snapshot))?;
         }
-        for name in names.iter().filter(|name| partition_file(name) == Some(InBackup::Whole)) {
+        // The backup gets its own record of where an open log ends.
+        let is_outdated = |name: &str| self.files.end.is_some() && name.ends_with(PROVEN_END_SUFFIX);
+        let whole = names.iter().filter(|name| partition_file(name) == Some(InBackup::Whole) && !is_outdated(name));
+        for name in whole.collect::<Vec<_>>() {
             self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
@@ -72,10 +76,11 @@ impl<'a> PartitionCopy<'a> {
     }
 
     fn copy_txn_indexes(&mut self, segments: &BTreeSet<i64>) -> Result<(), String> {
-        let mut indexes = TxnIndexCopies::default();
+        let mut indexes =
+            TxnIndexCopies::of(Arc::clone(&self.from) as _).map_err(|error| format!("{}: {error}", self.files.dir))?;
         for base in segments {
             let name = file_name(*base, FileKind::TransactionIndex);
-            if let Some(list) = read(&self.from, Path::new(&name))? {
+            if let Some(list) = read(&*self.from, Path::new(&name))? {
                 let kept = indexes.trim(*base, &list, self.files.end);
                 self.put(&name, &kept)?;
             }
@@ -85,7 +90,7 @@ impl<'a> PartitionCopy<'a> {
 
     /// Copies a file with one read. A missing file is skipped, because opening the log can do without it.
     fn copy_small(&mut self, name: &str) -> Result<(), String> {
-        read(&self.from, Path::new(name))?.map_or(Ok(()), |content| self.put(name, &content))
+        read(&*self.from, Path::new(name))?.map_or(Ok(()), |content| self.put(name, &content))
     }
 
     fn put(&mut self, name: &str, content: &[u8]) -> Result<(), String> {
@@ -106,7 +111,7 @@ impl<'a> PartitionCopy<'a> {
     }
 
     fn copy_file(&mut self, name: &Path, bytes: Option<u64>, check_active: CancelCheck<'_>) -> Result<(), String> {
-        let copied = copy(&self.from, &self.to, name, name, bytes, check_active)?;
+        let copied = copy(&*self.from, &self.to, name, name, bytes, check_active)?;
         self.record(copied);
         Ok(())
     }

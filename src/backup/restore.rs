@@ -3,20 +3,17 @@
 use std::io;
 use std::path::Path;
 
-use super::copy::{CHUNK_BYTES, CancelCheck, copy, create_as_private, sync};
+use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{clear, refuse_backup};
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
-use super::{META, META_WAL, interruptible, size};
-use crate::engine::batch::{HEADER_BYTES, Header};
+use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
 use crate::store::dir_lock::DirLock;
-use crate::store::disk::{Disk, File};
-use crate::store::names::LOCK;
+use crate::store::disk::Disk;
+use crate::store::names::{LOCK, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 
 /// This file exists during a restore and remains if the restore is interrupted.
 pub(super) const UNFINISHED_FILE: &str = "restore.unfinished";
-/// The position of the first byte that a batch's checksum covers.
-const CRC_START: u64 = 21;
 
 /// Refuses to start a broker on a directory whose restore was interrupted.
 pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
@@ -40,7 +37,7 @@ pub enum OldData {
 
 /// Copies the backup to `data_dir` and returns a summary to print. The directory must be empty unless `old` allows its
 /// data to be replaced.
-pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, String> {
+pub fn restore(backup: &Path, data_dir: &Path, old: OldData, find_damage: FindDamage<'_>) -> Result<String, String> {
     let interrupted = interruptible()?;
     let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
     let manifest = Manifest::read(&from, backup)?;
@@ -50,6 +47,21 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
         false => Ok(()),
     };
     check(&from, &manifest, old, &stop)?;
+    // A checksum in the manifest only proves that a file is as it was copied, and it may have been damaged by then.
+    let damage = find_damage(backup)?.join("\n");
+    stop()?;
+    match old {
+        OldData::Keep | OldData::Replace if damage.is_empty() => {}
+        OldData::Keep => {
+            print_progress(&format!("the backup is damaged, so run `oncelog repair` afterwards:\n{damage}"))
+        }
+        OldData::Replace => {
+            return Err(format!(
+                "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory, and run \
+                 `oncelog repair` there"
+            ));
+        }
+    }
     let label = data_dir.display();
     let failed = |error: io::Error| format!("{label}: {error}");
     let to = OsDisk::new(data_dir).map_err(failed)?;
@@ -96,63 +108,13 @@ fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, check_active: Cance
         }
         let damage = match old {
             OldData::Keep => None,
-            OldData::Replace => difference(from, file).or_else(|| check_batches(from, file)),
+            OldData::Replace => difference(from, file),
         };
         if let Some(found) = damage {
             return Err(format!("{found}: the backup is damaged, so nothing was removed"));
         }
     }
     Ok(())
-}
-
-/// Verifies the batches of a linked segment, which has no checksum in the manifest. Returns the problem, if any.
-fn check_batches(from: &dyn Disk, file: &BackupFile) -> Option<String> {
-    if file.crc32c.is_some() {
-        return None;
-    }
-    match from.open(Path::new(&file.path)).and_then(|log| first_invalid_batch(&*log, file.bytes)) {
-        Ok(at) => at.map(|at| {
-            format!("{} has no valid batch at byte {at}, which only a restore without --replace accepts", file.path)
-        }),
-        Err(error) => Some(format!("{} cannot be read: {error}", file.path)),
-    }
-}
-
-/// Returns the position of the first batch that is incomplete or has a wrong checksum.
-fn first_invalid_batch(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
-    let (mut at, mut buffer) = (0_u64, vec![0; CHUNK_BYTES]);
-    while at < bytes {
-        let mut front = [0; HEADER_BYTES];
-        let read = log.read_at(&mut front, at)?;
-        let header = Header::read(front.get(..read).unwrap_or_default());
-        let Some((header, size)) = header.and_then(|header| Some((header, header.size()?))) else {
-            return Ok(Some(at));
-        };
-        let end = at.saturating_add(u64::try_from(size).unwrap_or(u64::MAX));
-        if end > bytes {
-            return Ok(Some(at));
-        }
-        if checksum(log, at.saturating_add(CRC_START), end, &mut buffer)? != header.crc {
-            return Ok(Some(at));
-        }
-        at = end;
-    }
-    Ok(None)
-}
-
-/// Computes the CRC-32C of the bytes `at..end`.
-fn checksum(file: &dyn File, mut at: u64, end: u64, buffer: &mut [u8]) -> io::Result<u32> {
-    let mut crc = 0;
-    while at < end {
-        let wanted = usize::try_from(end - at).unwrap_or(usize::MAX).min(buffer.len());
-        let read = file.read_at(buffer.get_mut(..wanted).unwrap_or_default(), at)?;
-        if read == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        crc = crc32c::crc32c_append(crc, buffer.get(..read).unwrap_or_default());
-        at = at.saturating_add(u64::try_from(read).unwrap_or(u64::MAX));
-    }
-    Ok(crc)
 }
 
 /// Copies one file and verifies its checksum.
@@ -177,6 +139,24 @@ fn restore_file(
         return Err(format!("{} is not what was saved: its checksum differs", file.path));
     }
     set_owner(to, path, owner).map_err(failed)
+}
+
+/// Gives what root has created in the data directory and in these partitions to the owner of `meta.db`.
+pub fn give_to_owner<'a>(data_dir: &Path, partitions: impl Iterator<Item = &'a Path>) -> Result<(), String> {
+    let failed =
+        |error: io::Error| format!("the files cannot be given to the owner of {}: {error}", data_dir.display());
+    let (disk, root) = (OsDisk::existing(data_dir).map_err(failed)?, Path::new(""));
+    let owner = disk.owner(Path::new(META)).map_err(failed)?;
+    for dir in partitions.filter(|dir| data_dir.join(dir).is_dir()).chain([root]) {
+        let known = if dir == root { root_file } else { partition_file };
+        let files = disk.list(dir).map_err(failed)?.into_iter().filter(|name| known(name).is_some());
+        for path in files.map(|name| dir.join(name)).chain((dir != root).then(|| dir.to_path_buf())) {
+            if disk.owner(&path).map_err(failed)?.0 == 0 {
+                set_owner(&disk, &path, owner).map_err(failed)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Only root can change a file's owner. Any other user who restores is assumed to run the broker too.

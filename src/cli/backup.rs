@@ -15,6 +15,9 @@ pub struct Backup {
     /// The broker's admin port (default: admin.bind)
     #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
+    /// Keep the copy even if the broker's files are damaged
+    #[arg(long)]
+    pub even_damaged: bool,
     #[command(flatten)]
     pub credentials: Credentials,
 }

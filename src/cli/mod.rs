@@ -15,6 +15,7 @@ mod doctor;
 mod errors;
 pub mod fault;
 mod group;
+mod repair;
 mod reset;
 mod settings;
 mod table;
@@ -41,6 +42,7 @@ pub use dev_certs::DevCerts;
 pub use doctor::Doctor;
 pub use fault::{Fault, FaultCommand};
 pub use group::{Group, GroupCommand};
+pub use repair::Repair;
 pub use reset::{Reset, ResetPosition, TopicArg};
 pub use topic::{Topic, TopicCommand};
 pub use txn::{Txn, TxnCommand};
@@ -93,6 +95,8 @@ pub enum Command {
     Demo(Demo),
     /// Check a data directory or a backup for corruption
     Verify(Verify),
+    /// Mend the damaged logs of a stopped broker, from a backup or by giving up what is lost
+    Repair(Repair),
     /// Print a shell completion script
     Completions(Completions),
     /// Print the version

@@ -71,6 +71,9 @@ fn read(words: &[&str]) -> Result<String, String> {
             let damaged = if args.even_damaged { " damaged" } else { "" };
             format!("verify {:?}{accepts}{damaged}{}", args.dir, json(args.json))
         }
+        Command::Repair(Repair { dir, from, give_up, commit, abort, dry_run, .. }) => {
+            format!("repair {dir:?} {from:?} {give_up} {commit:?} {abort:?} {dry_run}")
+        }
         Command::ClientMetrics(args) => format!("client-metrics {}", args.instance.unwrap_or_default()),
         Command::Fault(args) => {
             let admin = args.admin.iter().map(|admin| format!(" admin={admin}")).collect::<String>();
@@ -137,6 +140,8 @@ const VALID: &[(&[&str], &str)] = &[
     (&["doctor", "--bootstrap", "a:1", "--bootstrap", "b:2"], "doctor b:2 30s"),
     (&["doctor", "--bootstrap", "PLAINTEXT://a:1,plaintext://[::1]:2"], "doctor a:1 [::1]:2 30s"),
     (&["doctor", "--bootstrap", "a:1", "--transaction", "--transaction"], "doctor a:1 30s transaction"),
+    (&["repair", "d", "--from", "b", "--dry-run"], "repair Some(\"d\") Some(\"b\") false [] [] true"),
+    (&["repair", "--give-up", "--commit", "t-0:7"], "repair None None true [(\"t-0\", 7)] [] false"),
     (&["verify"], "verify None"),
     (&["verify", "/backup", "--json"], "verify Some(\"/backup\") json"),
     (&["verify", "--accept-copy", "--even-damaged", "copy"], "verify Some(\"copy\") accept damaged"),
@@ -223,6 +228,8 @@ const INVALID: &[(&[&str], &str)] = &[
     (&["serve", "--bootstrap", "a:1"], "--bootstrap"),
     (&["--bootstrap", "a:1", "doctor"], "--bootstrap"),
     (&["verify", "--even-damaged"], "--accept-copy"),
+    (&["repair", "--abort", "t-0:7"], "--give-up"),
+    (&["repair", "--give-up", "--abort", "t-0"], "payments-0:120"),
     (&["demo", "--seconds", "1"], "--bootstrap"),
     (&["doctor", "--bootstrap"], "--bootstrap"),
     (&["doctor", "--bootstrap", "a"], "names no port; write HOST:PORT"),

@@ -14,6 +14,7 @@ use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::broker::Broker;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
+use crate::store::log::repair::REPAIR_ADVICE;
 use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
 pub use transfer::{Selected, Transfer};
@@ -352,7 +353,7 @@ impl Broker {
             }
             StoreError::Damaged(why) => {
                 if self.router().partitions.record_unreadable_at(part, from, &why) {
-                    tracing::error!(part = part.0, why, "part of a partition cannot be read");
+                    tracing::error!(part = part.0, why, "part of a partition cannot be read; {REPAIR_ADVICE}");
                 }
             }
             StoreError::Broken(_) => self.router().broken(&error),

@@ -1,7 +1,7 @@
 //! Startup, from the configuration to a broker that serves clients. [`open`] runs these steps in order:
 //!
 //! 1. **Bind** all ports without listening, so that a taken port is reported before the data directory is touched.
-//! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore. Then read the
+//! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore or repair. Then read the
 //!    certificates and token keys, so that a mistake in them is reported before a long recovery.
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
 //! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
@@ -50,6 +50,7 @@ use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
 use crate::metrics::Metrics;
 use crate::net::Network;
+use crate::repair::refuse_interrupted;
 use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::inbox::Inbox;
@@ -109,7 +110,7 @@ pub(super) async fn open(
 
     // 2. Lock the data directory and read the keys.
     kafka_volume::refuse(&config.data_dir)?;
-    refuse_unfinished(&config.data_dir).map_err(StartError)?;
+    refuse_unfinished(&config.data_dir).and_then(|()| refuse_interrupted(&config.data_dir)).map_err(StartError)?;
     let lock = lock(&config.data_dir)?;
     if config.marker_sync == MarkerSync::Redo {
         tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");

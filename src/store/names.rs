@@ -19,6 +19,8 @@ pub const RESERVE: &str = "reserve.bin";
 pub const PROBE: &str = "room.tmp";
 /// Holds the position of the scrub.
 pub const SCRUB_FILE: &str = "scrub-checkpoint";
+/// Names the partitions that `oncelog repair` is changing.
+pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 
 /// Holds the topic's id.
 pub const METADATA_FILE: &str = "partition.metadata";
@@ -68,6 +70,7 @@ const IN_ROOT: &[(Name, InBackup)] = &[
     (Name::Exact(RESERVE), InBackup::Absent),
     (Name::Exact(PROBE), InBackup::Absent),
     (Name::Exact(SCRUB_FILE), InBackup::Absent),
+    (Name::Exact(REPAIR_UNFINISHED), InBackup::Absent),
 ];
 
 /// The files of a partition's directory.

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use crate::store::disk::{Disk, File};
 use crate::store::log::Finding;
 
-/// Files can be written, truncated and removed, but not created.
-pub(super) struct Overlay {
+/// Files and directories can be created, and files written, truncated and removed. Nothing can be renamed.
+pub(crate) struct Overlay {
     below: Box<dyn Disk>,
     changes: Changes,
 }
@@ -23,17 +23,29 @@ struct Change {
     /// The writes that differed from the file, by position. Those of a replay do not overlap.
     writes: BTreeMap<u64, Vec<u8>>,
     cut_at: Option<u64>,
-    is_removed: bool,
+    /// The file has been extended with zeros to this size.
+    grown_to: u64,
+    name: Name,
+}
+
+/// What has happened to a directory entry.
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum Name {
+    #[default]
+    Unchanged,
+    Created,
+    Removed,
 }
 
 struct OverlayFile {
-    below: Arc<dyn File>,
+    /// `None` for a new file.
+    below: Option<Arc<dyn File>>,
     path: PathBuf,
     changes: Changes,
 }
 
 impl Overlay {
-    pub(super) fn new(below: impl Disk + 'static) -> Self {
+    pub(crate) fn new(below: impl Disk + 'static) -> Self {
         Self { below: Box::new(below), changes: Changes::default() }
     }
 
@@ -52,8 +64,16 @@ impl Overlay {
         findings
     }
 
-    fn is_removed(&self, path: &Path) -> bool {
-        self.changes.lock().get(path).is_some_and(|change| change.is_removed)
+    fn name(&self, path: &Path) -> Name {
+        self.changes.lock().get(path).map_or(Name::Unchanged, |change| change.name)
+    }
+
+    fn add(&self, path: &Path) -> io::Result<()> {
+        if self.exists(path)? {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        self.changes.lock().insert(path.to_path_buf(), Change { name: Name::Created, ..Change::default() });
+        Ok(())
     }
 }
 
@@ -63,15 +83,16 @@ fn unsupported<T>() -> io::Result<T> {
 
 impl Disk for Overlay {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        if self.is_removed(path) {
-            return Err(io::ErrorKind::NotFound.into());
-        }
-        let (below, changes) = (self.below.open(path)?, Arc::clone(&self.changes));
-        Ok(Arc::new(OverlayFile { below, path: path.to_path_buf(), changes }))
+        let below = match self.name(path) {
+            Name::Unchanged => Some(self.below.open(path)?),
+            Name::Created => None,
+            Name::Removed => return Err(io::ErrorKind::NotFound.into()),
+        };
+        Ok(Arc::new(OverlayFile { below, path: path.to_path_buf(), changes: Arc::clone(&self.changes) }))
     }
 
-    fn create(&self, _: &Path) -> io::Result<Arc<dyn File>> {
-        unsupported()
+    fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.add(path).and_then(|()| self.open(path))
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
@@ -83,7 +104,7 @@ impl Disk for Overlay {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(!self.is_removed(path) && self.below.exists(path)?)
+        Ok(self.name(path) == Name::Created || self.name(path) == Name::Unchanged && self.below.exists(path)?)
     }
 
     fn rename(&self, _: &Path, _: &Path) -> io::Result<()> {
@@ -91,12 +112,12 @@ impl Disk for Overlay {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.changes.lock().entry(path.to_path_buf()).or_default().is_removed = true;
+        self.changes.lock().entry(path.to_path_buf()).or_default().name = Name::Removed;
         Ok(())
     }
 
-    fn create_dir(&self, _: &Path) -> io::Result<()> {
-        unsupported()
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.add(path)
     }
 
     fn remove_dir(&self, _: &Path) -> io::Result<()> {
@@ -104,7 +125,14 @@ impl Disk for Overlay {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
-        Ok(self.below.list(path)?.into_iter().filter(|name| !self.is_removed(&path.join(name))).collect())
+        let mut names = if self.name(path) == Name::Created { Vec::new() } else { self.below.list(path)? };
+        names.retain(|name| self.name(&path.join(name)) == Name::Unchanged);
+        let changes = self.changes.lock();
+        let within = changes.range(path.to_path_buf()..).take_while(|(changed, _)| changed.starts_with(path));
+        let created = within.filter(|(changed, change)| change.name == Name::Created && changed.parent() == Some(path));
+        names.extend(created.filter_map(|(created, _)| Some(created.file_name()?.to_string_lossy().into_owned())));
+        names.sort();
+        Ok(names)
     }
 
     fn sync_dir(&self, _: &Path) -> io::Result<()> {
@@ -136,7 +164,13 @@ fn distance(from: u64, to: u64) -> usize {
 impl Change {
     fn size(&self, below: u64) -> u64 {
         let written = self.writes.last_key_value().map_or(0, |(at, bytes)| at + bytes.len() as u64);
-        self.cut_at.unwrap_or(below.max(written))
+        self.cut_at.unwrap_or(below.max(written).max(self.grown_to))
+    }
+}
+
+impl OverlayFile {
+    fn size_below(&self) -> io::Result<u64> {
+        self.below.as_ref().map_or(Ok(0), |below| below.size())
     }
 }
 
@@ -151,15 +185,16 @@ impl File for OverlayFile {
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        let read = self.below.read_at(buf, pos)?;
+        let read = self.below.as_ref().map_or(Ok(0), |below| below.read_at(buf, pos))?;
         let changes = self.changes.lock();
         let Some(change) = changes.get(&self.path) else { return Ok(read) };
+        buf.iter_mut().skip(read).for_each(|byte| *byte = 0);
         let before_end = change.writes.range(..pos + buf.len() as u64).rev();
         for (at, bytes) in before_end.take_while(|(at, bytes)| distance(**at, pos) < bytes.len()) {
             let pairs = buf.iter_mut().skip(distance(pos, *at)).zip(bytes.iter().skip(distance(*at, pos)));
             pairs.for_each(|(to, from)| *to = *from);
         }
-        Ok(distance(pos, change.size(self.below.size()?)).min(buf.len()))
+        Ok(distance(pos, change.size(self.size_below()?)).min(buf.len()))
     }
 
     fn read_at_nowait(&self, _: &mut [u8], _: u64) -> io::Result<Option<usize>> {
@@ -167,12 +202,18 @@ impl File for OverlayFile {
     }
 
     fn size(&self) -> io::Result<u64> {
-        let below = self.below.size()?;
+        let below = self.size_below()?;
         Ok(self.changes.lock().get(&self.path).map_or(below, |change| change.size(below)))
     }
 
     fn truncate(&self, size: u64) -> io::Result<()> {
-        self.changes.lock().entry(self.path.clone()).or_default().cut_at = Some(size);
+        let (grows, mut changes) = (size > self.size()?, self.changes.lock());
+        let change = changes.entry(self.path.clone()).or_default();
+        if grows {
+            change.grown_to = size
+        } else {
+            change.cut_at = Some(size)
+        }
         Ok(())
     }
 

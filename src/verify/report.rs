@@ -26,6 +26,9 @@ pub(super) struct Report {
     pub(super) refused: Option<String>,
     /// Whether `--accept-copy` has lifted that refusal.
     pub(super) accepted: bool,
+    /// Whether there is damage of the kind that `oncelog repair` mends.
+    #[serde(skip)]
+    pub(super) has_damaged_logs: bool,
     found: Vec<FindingView>,
 }
 
@@ -36,7 +39,7 @@ struct FindingView {
     byte: Option<u64>,
     damage: bool,
     #[serde(skip)]
-    kind: &'static str,
+    line: String,
     what: String,
 }
 
@@ -49,11 +52,17 @@ impl Report {
                 FindingKind::Remark => (false, "remark"),
             };
             self.damaged = self.damaged.saturating_add(usize::from(damage));
-            if self.found.len() < MAX_LISTED {
+            if self.found.len() < MAX_LISTED || damage && self.damaged == 1 {
+                let line = format!("{kind}: {finding}\n");
                 let (file, byte, what) = (finding.path.display().to_string(), finding.byte, finding.what);
-                self.found.push(FindingView { file, byte, damage, kind, what });
+                self.found.push(FindingView { file, byte, damage, line, what });
             }
         }
+    }
+
+    /// The listed findings that are damage.
+    pub(super) fn damage(&self) -> Vec<String> {
+        self.found.iter().filter(|finding| finding.damage).map(|finding| finding.line.trim_end().to_owned()).collect()
     }
 
     pub(super) fn json(&self) -> io::Result<String> {
@@ -62,10 +71,7 @@ impl Report {
 
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
-        for FindingView { file, byte, kind, what, .. } in &self.found {
-            let location = byte.map_or_else(|| file.clone(), |byte| format!("{file} at byte {byte}"));
-            text.push_str(&format!("{kind}: {location}: {what}\n"));
-        }
+        self.found.iter().for_each(|finding| text.push_str(&finding.line));
         if self.is_sound() {
             text.push_str(&format!("{}: all sound\n", self.totals()));
         }
@@ -79,11 +85,12 @@ impl Report {
 
     /// Fails with a summary if the directory is damaged or refused.
     pub(super) fn verdict(&self, root: &str) -> Result<(), String> {
+        let advice = if self.has_damaged_logs { "; `oncelog repair --dry-run` shows what can be done" } else { "" };
         match (self.damaged, &self.refused) {
             (0, Some(refused)) if !self.accepted => Err(refused.clone()),
             (0, _) => Ok(()),
-            (1, _) => Err(format!("{root}: {}: 1 place is damaged", self.totals())),
-            (many, _) => Err(format!("{root}: {}: {many} places are damaged", self.totals())),
+            (1, _) => Err(format!("{root}: {}: 1 place is damaged{advice}", self.totals())),
+            (many, _) => Err(format!("{root}: {}: {many} places are damaged{advice}", self.totals())),
         }
     }
 
@@ -106,7 +113,7 @@ impl Report {
 }
 
 /// Prints the progress of a long run to standard error.
-pub(super) struct Progress<'a> {
+pub(crate) struct Progress<'a> {
     clock: &'a Clock,
     last_printed: Duration,
     read: u64,

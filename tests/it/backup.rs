@@ -21,7 +21,7 @@ use crate::retention::{by_hand, names, until};
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
 /// Runs `oncelog` with these arguments to completion.
-fn said(words: &[&str]) -> Said {
+pub(crate) fn said(words: &[&str]) -> Said {
     let dir = TempDir::new().unwrap();
     run(oncelog(dir.path()).args(words))
 }
@@ -32,13 +32,13 @@ pub(crate) fn well(words: &[&str]) -> String {
     stdout
 }
 
-fn refused(words: &[&str], why: &str) {
+pub(crate) fn refused(words: &[&str], why: &str) {
     let Said { code, stdout, stderr, .. } = said(words);
     assert_eq!((code, stdout.as_str()), (Some(1), ""), "{words:?}");
     assert!(stderr.contains(why), "{words:?}: {stderr}");
 }
 
-fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 

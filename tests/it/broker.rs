@@ -1,11 +1,15 @@
 //! An in-process broker on free ports and a temporary directory.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncelog::config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog::server::{Dependencies, Running, start};
+use oncelog::store::log::is_partition;
+use oncelog::store::names::{partition_file, root_file};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -18,6 +22,8 @@ pub(crate) struct TestBroker {
     config: Config,
     broken: Arc<AtomicBool>,
     dir: Arc<TempDir>,
+    /// The files of unknown names that the test has put there before the startup.
+    planted: BTreeSet<PathBuf>,
 }
 
 /// The built-in configuration on free ports, with this directory.
@@ -47,7 +53,7 @@ impl TestBroker {
         let mut config = config(&dir);
         change(&mut config);
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-        let mut broker = Self { runtime, running: None, config, broken: Arc::default(), dir };
+        let mut broker = Self { runtime, running: None, config, broken: Arc::default(), dir, planted: BTreeSet::new() };
         broker.start_again(rebuild);
         broker
     }
@@ -55,6 +61,7 @@ impl TestBroker {
     /// Restarts a stopped or crashed broker on the same directory. The ports may change.
     pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
         assert!(self.running.is_none(), "the broker still runs");
+        self.planted = self.unlisted_files();
         let broken = Arc::new(AtomicBool::new(false));
         self.broken = Arc::clone(&broken);
         let mut parts = Dependencies::real(&self.config);
@@ -105,12 +112,32 @@ impl TestBroker {
         let running = self.running.take().expect("a broker that runs");
         let stopped = self.runtime.block_on(running.stop());
         stopped.unwrap_or_else(|error| panic!("the broker does not stop in order: {error}"));
+        self.check_names();
+    }
+
+    /// Whatever a test has made the broker write must be in the list that backups and restores go by.
+    fn check_names(&self) {
+        let written: Vec<PathBuf> = self.unlisted_files().difference(&self.planted).cloned().collect();
+        assert!(written.is_empty() || std::thread::panicking(), "store/names.rs lacks {written:?}");
+    }
+
+    fn unlisted_files(&self) -> BTreeSet<PathBuf> {
+        let entries = |dir: &Path| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+        let name = |path: &Path| path.file_name().unwrap().to_string_lossy().into_owned();
+        let root = &self.config.data_dir;
+        let in_root = entries(root).filter(|path| root_file(&name(path)).is_none());
+        let in_partitions = entries(root).filter(|path| is_partition(&name(path))).flat_map(|dir| entries(&dir));
+        in_root
+            .chain(in_partitions.filter(|path| partition_file(&name(path)).is_none()))
+            .filter(|path| path.is_file())
+            .collect()
     }
 
     /// Simulates a crash by stopping without a flush.
     pub(crate) fn crash(&mut self) {
         let running = self.running.take().expect("a broker that runs");
         self.runtime.block_on(running.crash());
+        self.check_names();
     }
 }
 

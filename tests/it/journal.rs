@@ -231,12 +231,15 @@ fn entries_kept_for_a_damaged_partition_go_through_backup_and_restore() {
 
     eventually("the admin port of this start", || server.page("/livez"));
     let backup = server.dir().join("backup");
-    let said = run(oncelog(server.dir()).arg("backup").arg(&backup).args(["--admin", &server.admin()]));
+    let said =
+        run(oncelog(server.dir()).arg("backup").arg(&backup).args(["--even-damaged", "--admin", &server.admin()]));
     assert_eq!(said.code, Some(0), "{said:?}");
     let kept = journal_files(&backup);
     assert!(matches!(&kept[..], [name] if is_kept_file(name)), "{kept:?}");
     server.kill();
-    let said = run(oncelog(server.dir()).arg("restore").args([&backup, &data]).arg("--replace"));
+    // A damaged backup replaces nothing.
+    fs::remove_dir_all(&data).unwrap();
+    let said = run(oncelog(server.dir()).arg("restore").args([&backup, &data]));
     assert_eq!((said.code, journal_files(&data)), (Some(0), kept), "{said:?}");
     check_verify(&data, 1, "the journal cannot be replayed");
 

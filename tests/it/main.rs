@@ -45,6 +45,7 @@ mod quotas;
 mod recovery;
 mod recreated;
 mod released;
+mod repair;
 mod retention;
 mod scrub;
 mod security;

@@ -11,6 +11,7 @@ pub mod headers;
 pub mod marker;
 pub mod recompress;
 pub mod records;
+pub mod remains;
 #[cfg(any(test, simulator))]
 #[allow(
     clippy::unwrap_used,

@@ -21,6 +21,7 @@ use crate::runtime::messages::{
 use crate::store::StoreError;
 use crate::store::error::is_failed_read;
 use crate::store::log::condemn_dir_of;
+use crate::store::log::repair::REPAIR_ADVICE;
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
 pub struct Lifecycle {
@@ -472,7 +473,7 @@ impl Lifecycle {
             ..0 => "nothing of it is served".to_owned(),
             end => format!("it is served below offset {end}"),
         };
-        tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}");
+        tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}; {REPAIR_ADVICE}");
         self.state = LifecycleState::Damaged(format!("{why}; {readable}"), source);
     }
 

@@ -33,6 +33,7 @@ use crate::http::{Admin, Caller, Pending, Readiness};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
+use crate::store::log::repair::REPAIR_ADVICE;
 use crate::telemetry::Traces;
 
 /// Implements [`Admin`] for a running broker.
@@ -82,6 +83,7 @@ impl Admin for Ops {
     fn readiness(&self) -> Readiness {
         let router = self.broker.router();
         let mut reasons = router.partitions.damages();
+        reasons.extend((!reasons.is_empty()).then(|| REPAIR_ADVICE.to_owned()));
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
             router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),

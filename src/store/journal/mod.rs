@@ -9,6 +9,7 @@
 //! where it uses `stored` to read the old journal and `replay` to apply it.
 
 mod format;
+mod needs;
 mod replay;
 mod reread;
 mod start;
@@ -19,6 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use format::{BLOCK_BYTES, Entry};
+pub use needs::needed_lengths;
 pub use replay::{ReplayedLog, apply_all, is_kept_file};
 pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};

@@ -171,12 +171,12 @@ pub fn is_kept_file(name: &str) -> bool {
 }
 
 /// Returns the partition id and the journal id in the name of a kept file.
-fn parse_kept_name(name: &str) -> Option<(PartitionId, u64)> {
+pub(super) fn parse_kept_name(name: &str) -> Option<(PartitionId, u64)> {
     let (part, id) = name.strip_prefix("journal-")?.strip_suffix(".kept")?.split_once('-')?;
     Some((PartitionId(part.parse().ok()?), u64::from_str_radix(id, 16).ok()?))
 }
 
-fn names(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
+pub(super) fn names(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
     disk.list(Path::new("")).map_err(|error| StoreError::from_read("data directory", &error))
 }
 

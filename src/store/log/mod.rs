@@ -22,6 +22,7 @@ mod reached;
 mod reader;
 mod recover;
 mod redo;
+pub mod repair;
 mod replay;
 mod retention;
 mod salvage;

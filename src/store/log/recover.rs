@@ -277,7 +277,7 @@ pub(super) fn next_valid_batch(window: &mut Window, flawed: u64, from: Offset) -
     Ok(None)
 }
 
-fn next_candidate(window: &mut Window, start: u64, from: Offset) -> Result<Option<u64>, StoreError> {
+pub(super) fn next_candidate(window: &mut Window, start: u64, from: Offset) -> Result<Option<u64>, StoreError> {
     let mut pos = start;
     loop {
         let left = usize::try_from(window.end().saturating_sub(pos)).unwrap_or(usize::MAX);

@@ -1,11 +1,12 @@
 //! Describes a log's files for a backup. A log only grows, so the described bytes can be copied later.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
-use super::txn_indexes::{Counted, counts_text};
+use super::txn_indexes::{Counted, counts_text, read_counts};
 use super::{KeepSnapshots, Log};
 use crate::engine::Offset;
 use crate::engine::log::Entry;
@@ -49,9 +50,18 @@ pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, facts: &LogFacts<'_>) -> Result<
 
 /// Trims transaction indexes to the end of a copied log and builds the matching counts file.
 #[derive(Default)]
-pub struct TxnIndexCopies(Vec<(Offset, Counted)>);
+pub struct TxnIndexCopies {
+    copied: Vec<(Offset, Counted)>,
+    /// The counts of the files that are copied.
+    original: BTreeMap<Offset, Counted>,
+}
 
 impl TxnIndexCopies {
+    /// Begins a copy of the indexes of the log that is the root of `disk`. They must be read after this.
+    pub fn of(disk: Arc<dyn Disk>) -> Result<Self, StoreError> {
+        Ok(Self { copied: Vec::new(), original: read_counts(&LogDir { disk, dir: PathBuf::new() })? })
+    }
+
     /// Returns the entries of `file`, the index of the segment at `base`, whose markers are below `end`.
     #[must_use]
     pub fn trim(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
@@ -60,18 +70,24 @@ impl TxnIndexCopies {
         let mut kept = Vec::with_capacity(file.len());
         entries.take_while(|entry| entry.last_offset < end).for_each(|entry| entry.encode(&mut kept));
         let count = u64::try_from(kept.len() / Aborted::BYTES).unwrap_or(u64::MAX);
-        self.0.push((base, Counted { entries: count, sum: Some(crc32c::crc32c(&kept)) }));
+        // A damaged index keeps the checksum that it fails, so that the copy fails it too.
+        let is_damaged = |counted: &&Counted| {
+            let length = usize::try_from(counted.entries).unwrap_or(usize::MAX).saturating_mul(Aborted::BYTES);
+            counted.sum.zip(file.get(..length)).is_some_and(|(sum, entries)| sum != crc32c::crc32c(entries))
+        };
+        let fresh = Counted { entries: count, sum: Some(crc32c::crc32c(&kept)) };
+        self.copied.push((base, self.original.get(&base).filter(is_damaged).copied().unwrap_or(fresh)));
         kept
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.copied.is_empty()
     }
 
     /// Returns the content of the counts file.
     #[must_use]
     pub fn counts(&self) -> String {
-        counts_text(self.0.iter().copied())
+        counts_text(self.copied.iter().copied())
     }
 }

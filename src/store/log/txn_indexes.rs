@@ -203,7 +203,7 @@ impl Replay for AbortCollector {
 }
 
 /// Returns the stored counts by base offset. A missing or malformed file yields none.
-fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>, StoreError> {
+pub(super) fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>, StoreError> {
     let path = location.dir.join(COUNTS_FILE);
     let bytes = match read_file(&*location.disk, &path, 1 << 24) {
         Ok(bytes) => bytes,

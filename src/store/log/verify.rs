@@ -1,31 +1,37 @@
 //! The log check of `oncelog verify`. It reads every batch and compares the other files with them, without changing
 //! anything.
 
+use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::engine::batch::Header;
+use crate::engine::compaction::Progress;
 use crate::engine::log::scan::{Expected, Flaw, Tail};
 use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::log::{LeaderEpochs, OffsetEntry, TimeEntry};
-use crate::engine::partition::{OpenTransaction, Partition};
+use crate::engine::log::{Entry, LeaderEpochs, OffsetEntry, TimeEntry};
+use crate::engine::partition::{Aborted, OpenTransaction, Partition};
 use crate::engine::{Now, Offset};
 use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::store::disk::{Disk, read_file};
 use crate::store::log::LogFacts;
 use crate::store::log::compaction::{SwapRemains, read_progress};
 use crate::store::log::directory::read_text;
-use crate::store::log::open::EPOCHS_FILE;
+use crate::store::log::open::{DirListing, EPOCHS_FILE};
 use crate::store::log::recover::{next_valid_batch, verify_batch};
 use crate::store::log::replay::read_snapshot;
 use crate::store::log::segment::{LogDir, WALK_BYTES};
 use crate::store::log::tail::is_unfinished;
+use crate::store::log::txn_indexes::read_counts;
 use crate::store::log::window::{View, Window, as_u64};
+use crate::store::names::{COUNTS_FILE, PROGRESS_FILE};
 
 mod entries;
+mod gap_list;
 
 use entries::{IndexCursor, IndexCursors};
+pub(super) use gap_list::GapList;
 
 /// Producers without an open transaction are forgotten after this many batches, to bound memory.
 const FORGET_EVERY: u64 = 4096;
@@ -63,6 +69,15 @@ impl Finding {
     }
 }
 
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.byte {
+            Some(byte) => write!(f, "{} at byte {byte}: {}", self.path.display(), self.what),
+            None => write!(f, "{}: {}", self.path.display(), self.what),
+        }
+    }
+}
+
 /// A log that was read to its end.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VerifiedLog {
@@ -93,9 +108,12 @@ pub fn verify(
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
     let mut bases: Vec<Offset> = of(FileKind::Log).collect();
     let superseded = SwapRemains::find(&location, &names, &bases)?.superseded;
-    bases.retain(|base| !superseded.contains(base));
+    // A crash may leave any of the segments that retention has deleted.
+    let kept = DirListing::of(&location, facts)?.bases;
+    bases.retain(|base| kept.contains(base));
     let gaps_end = read_progress(&location, bases.last().copied().unwrap_or(0))?.gaps_end;
     let first = bases.first().copied().unwrap_or(0);
+    let filed = LeaderEpochs::from_text(&read_text(&**disk, &dir.join(EPOCHS_FILE))?);
     let mut walk = LogVerifier {
         location,
         facts,
@@ -106,12 +124,15 @@ pub fn verify(
         knows_epochs: true,
         ending: TailState::Open,
         gaps_end,
+        filed,
+        misfiled: None,
     };
     walk.check_start(&bases)?;
     for (at, base) in bases.iter().enumerate() {
-        walk.segment(*base, bases.get(at.saturating_add(1)).is_none(), progress)?;
+        walk.segment(*base, bases.get(at.saturating_add(1)).copied(), progress)?;
     }
-    walk.check_end(first)?;
+    walk.check_end(first);
+    walk.check_checkpoints(&names, &bases)?;
     for base in superseded {
         let what = "was merged into an earlier segment by compaction, and the next start removes it";
         walk.found.findings.push(Finding::unfinished(walk.location.path(base, FileKind::Log), None, what));
@@ -139,6 +160,10 @@ struct LogVerifier<'a> {
     ending: TailState,
     /// Compaction may have removed batches below this offset, including the first ones of a leader epoch.
     gaps_end: Offset,
+    /// The content of `leader-epoch-checkpoint`, if it is valid.
+    filed: Option<LeaderEpochs>,
+    /// The last leader epoch that was reported as differing from that file.
+    misfiled: Option<i32>,
 }
 
 /// Whether the log needs recovery. It may even after a clean shutdown, if it has not been opened since an earlier
@@ -183,7 +208,7 @@ impl LogVerifier<'_> {
         Ok(())
     }
 
-    fn check_end(&mut self, first: Offset) -> Result<(), StoreError> {
+    fn check_end(&mut self, first: Offset) {
         let (end, dir) = (self.found.end, self.location.dir.clone());
         let synced = self.facts.point.map_or(0, |point| point.synced_offset);
         let reached = self.facts.proven_end.max(synced).max(self.facts.log_start);
@@ -200,16 +225,67 @@ impl LogVerifier<'_> {
                 let entries = epochs.entries().iter().copied();
                 entries.filter(|(_, start)| *start > first.max(self.gaps_end) && *start < end).collect::<Vec<_>>()
             };
-            let stored = LeaderEpochs::from_text(&read_text(&*self.location.disk, &path)?);
-            if stored.is_none_or(|stored| within(&stored) != within(&self.epochs)) {
+            if self.filed.as_ref().is_none_or(|filed| within(filed) != within(&self.epochs)) {
                 self.damage(path, None, "does not match the leader epochs of the batches");
+            }
+        }
+    }
+
+    /// Checks the files that have checksums of their own, or of other files.
+    fn check_checkpoints(&mut self, names: &[String], bases: &[Offset]) -> Result<(), StoreError> {
+        let (disk, path) = (Arc::clone(&self.location.disk), self.location.dir.join(PROGRESS_FILE));
+        if names.iter().any(|name| name == PROGRESS_FILE) && Progress::from_text(&read_text(&*disk, &path)?).is_none() {
+            self.damage(path, None, "the checksum is wrong");
+        }
+        for (base, counted) in read_counts(&self.location)?.into_iter().filter(|(base, _)| bases.contains(base)) {
+            let path = self.location.path(base, FileKind::TransactionIndex);
+            let length = counted.entries.saturating_mul(as_u64(Aborted::BYTES));
+            let entries = match read_file(&*disk, &path, length) {
+                // Missing entries are found by their markers.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                entries => entries.map_err(|error| StoreError::from_read(&path.display().to_string(), &error))?,
+            };
+            let is_changed = counted.sum.is_some_and(|sum| sum != crc32c::crc32c(&entries));
+            if is_changed && as_u64(entries.len()) == length && self.found.findings.iter().all(|it| it.path != path) {
+                self.damage(path, None, format!("does not match its checksum in {COUNTS_FILE}"));
             }
         }
         Ok(())
     }
 
-    fn segment(&mut self, base: Offset, is_last: bool, progress: &mut dyn FnMut(u64)) -> Result<(), StoreError> {
-        let path = self.location.path(base, FileKind::Log);
+    /// Reads the segment's list of gaps, unless the broker ignores it.
+    fn gap_list(&mut self, base: Offset, size: u64, end: Option<Offset>) -> Result<GapList, StoreError> {
+        let list = GapList::read(&self.location, base, size)?;
+        if matches!(list, GapList::Damaged) {
+            self.damage(self.location.path(base, FileKind::Gaps), None, "the checksum of an entry is wrong");
+        }
+        Ok(if end.is_some() && list.base_offset(size, base) == end { list } else { GapList::Absent })
+    }
+
+    /// Compares a batch with `leader-epoch-checkpoint`, which lacks the epochs that began after the recovery point.
+    fn check_epoch(&mut self, path: &Path, pos: u64, header: &Header) {
+        let Header { base_offset, leader_epoch, .. } = *header;
+        if self.knows_epochs && leader_epoch != 0 && !self.facts.starts.contains(leader_epoch) {
+            self.knows_epochs = false;
+            let what = format!(
+                "the batch at offset {base_offset} was written by a later start than meta.db knows of: its leader epoch is \
+                 damaged, or meta.db is an older copy"
+            );
+            return self.damage(path.to_path_buf(), Some(pos), what);
+        }
+        let Some((filed, _)) = self.filed.as_ref().and_then(|filed| filed.at(base_offset)) else { return };
+        let is_covered = self.facts.point.is_some_and(|point| base_offset < point.synced_offset);
+        let differs = leader_epoch < filed || leader_epoch > filed && is_covered;
+        if differs && self.misfiled.replace(leader_epoch) != Some(leader_epoch) {
+            let what = format!(
+                "the batch at offset {base_offset} has leader epoch {leader_epoch}, but {EPOCHS_FILE} has {filed}"
+            );
+            self.damage(path.to_path_buf(), Some(pos), what);
+        }
+    }
+
+    fn segment(&mut self, base: Offset, end: Option<Offset>, progress: &mut dyn FnMut(u64)) -> Result<(), StoreError> {
+        let (path, is_last) = (self.location.path(base, FileKind::Log), end.is_none());
         let failed = |error: io::Error| StoreError::from_read(&path.display().to_string(), &error);
         let file = self.location.disk.open(&path).map_err(failed)?;
         let size = file.size().map_err(failed)?;
@@ -222,6 +298,7 @@ impl LogVerifier<'_> {
             );
             self.expected.next_offset = base;
         }
+        let gaps = self.gap_list(base, size, end)?;
         let mut window = Window::new(file, path.clone(), size, WALK_BYTES);
         let mut indexes = IndexCursors {
             offsets: IndexCursor::open(&self.location, base, FileKind::OffsetIndex)?,
@@ -232,12 +309,15 @@ impl LogVerifier<'_> {
         let is_fixed = !is_last || self.ending == TailState::Closed;
         let (mut pos, mut batches) = (0_u64, 0_u64);
         while pos < size {
-            let expected = self.expected.across_gap(window.walk(pos)?.base_offset(), self.gaps_end);
+            let expected = match gaps.base_offset(pos, self.expected.next_offset) {
+                Some(next_offset) => Expected { next_offset, ..self.expected },
+                None => self.expected.across_gap(window.walk(pos)?.base_offset(), self.gaps_end),
+            };
             let (header, length) = match verify_batch(&mut window, pos, Some(expected))? {
                 Ok(found) => found,
                 Err(flaw) => {
                     indexes.give_up();
-                    let Some(next) = self.flaw(&mut window, base, pos, flaw, is_last)? else { break };
+                    let Some(next) = self.flaw(&mut window, (base, end), pos, flaw)? else { break };
                     pos = next;
                     continue;
                 }
@@ -278,11 +358,7 @@ impl LogVerifier<'_> {
                 indexes.require_aborted(&aborted, &mut self.found.findings);
             }
         }
-        if self.knows_epochs && header.leader_epoch != 0 && !self.facts.starts.contains(header.leader_epoch) {
-            self.knows_epochs = false;
-            let what = "was written by a later start than meta.db knows of: meta.db is an older copy";
-            self.damage(window.path().to_path_buf(), Some(pos), what);
-        }
+        self.check_epoch(window.path(), pos, header);
         self.epochs.record(header.leader_epoch, header.base_offset);
         self.expected = Expected::after(header);
         self.found.end = self.expected.next_offset;
@@ -296,16 +372,15 @@ impl LogVerifier<'_> {
     fn flaw(
         &mut self,
         window: &mut Window,
-        base: Offset,
+        (base, end): (Offset, Option<Offset>),
         pos: u64,
         flaw: Flaw,
-        is_last: bool,
     ) -> Result<Option<u64>, StoreError> {
         let next = next_valid_batch(window, pos, self.expected.next_offset)?;
         let synced = self.facts.point.filter(|point| point.active_base == base).map_or(0, |point| point.synced_pos);
         let path = window.path().to_path_buf();
         let left = window.end().saturating_sub(pos);
-        if is_last
+        if end.is_none()
             && self.ending == TailState::Open
             && pos >= synced
             && self.found.end >= self.facts.proven_end
@@ -321,12 +396,18 @@ impl LogVerifier<'_> {
             return Ok(None);
         }
         let to = next.unwrap_or(window.end()).saturating_sub(pos);
-        self.damage(path, Some(pos), format!("{}; {to} bytes are lost", describe_flaw(flaw)));
+        let (first, mut end) = (self.expected.next_offset, end);
         if let Some(next) = next
             && let Ok((header, _)) = verify_batch(window, next, None)?
         {
             self.expected = Expected { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
+            end = Some(header.base_offset);
         }
+        let offsets = match end.filter(|end| *end > first) {
+            Some(end) => format!("offsets {first} to {}", end - 1),
+            None => format!("the offsets from {first} on"),
+        };
+        self.damage(path, Some(pos), format!("{}; {to} bytes are lost, with {offsets}", describe_flaw(flaw)));
         Ok(next)
     }
 }

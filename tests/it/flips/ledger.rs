@@ -139,9 +139,9 @@ impl Ledger {
     /// Panics on any wrong answer.
     pub(super) fn check(&mut self, address: SocketAddr) -> Outcome {
         let mut is_right = self.end_open_txn(address).is_some() & self.check_coordinator(address).is_some();
-        for part in 0..PARTS.len() {
+        for (part, name) in PARTS.iter().enumerate() {
             let (missing, is_complete) = self.consume(address, part);
-            assert_eq!(missing, BTreeSet::new(), "a silent gap in {:?}", PARTS[part]);
+            assert_eq!(missing, BTreeSet::new(), "a silent gap in {:?}", name);
             is_right &= is_complete & self.append_plain(address, part).is_some();
         }
         if is_right { Outcome::Right } else { Outcome::Error }
@@ -151,10 +151,10 @@ impl Ledger {
     pub(super) fn check_repaired(&mut self, address: SocketAddr, lost_batches: usize) {
         assert!(self.end_open_txn(address).and(self.check_coordinator(address)).is_some(), "the coordinator refuses");
         let mut lost = BTreeSet::new();
-        for part in 0..PARTS.len() {
-            assert!(self.append_plain(address, part).is_some(), "{:?} refuses records", PARTS[part]);
+        for (part, name) in PARTS.iter().enumerate() {
+            assert!(self.append_plain(address, part).is_some(), "{name:?} refuses records");
             let (missing, is_complete) = self.consume(address, part);
-            assert!(is_complete, "{:?} cannot be read", PARTS[part]);
+            assert!(is_complete, "{name:?} cannot be read");
             let batch_of = |offset: i64| self.logs[part].batches.range(..=offset).next_back().map(|(base, _)| *base);
             lost.extend(missing.into_iter().map(|offset| (part, batch_of(offset))));
         }

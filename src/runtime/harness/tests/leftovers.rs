@@ -29,7 +29,7 @@ fn harness_with(topics: &[&str]) -> (Harness, Vec<PartitionId>) {
 }
 
 impl Harness {
-    pub(super) fn plain(&mut self, value: &str, part: PartitionId) -> Result<i64, Refusal> {
+    pub(crate) fn plain(&mut self, value: &str, part: PartitionId) -> Result<i64, Refusal> {
         let to = self.send_plain(value, part);
         self.run_until_idle();
         self.produced(to).map(|produced| produced.base_offset)

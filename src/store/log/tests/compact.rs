@@ -1,6 +1,7 @@
 //! Compares compacted logs with a plain list of records, from which a naive model removes what compaction may remove.
 
 mod known;
+mod repairs;
 mod swaps;
 
 use proptest::prelude::*;

@@ -103,7 +103,10 @@ fn gaps_are_damage_unless_compaction_made_them() {
 
     // Without its progress file a compacted log is served as before, and the next pass writes the file again.
     crate::store::disk::Disk::remove(&log.rig.disk, &Path::new(DIR).join(PROGRESS_FILE)).unwrap();
-    assert_ne!(log.damage(&log.rig.disk), []);
+    assert_eq!(log.damage(&log.rig.disk), [], "the segment has a list of its gaps");
+    let unlisted = log.rig.disk.killed();
+    crate::store::disk::Disk::remove(&unlisted, &Path::new(DIR).join(format!("{:020}.gaps", 0))).unwrap();
+    assert_ne!(log.damage(&unlisted), []);
     log.play(&Act::Restart(true));
     log.play(&PASS);
     log.check();

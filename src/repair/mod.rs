@@ -1,0 +1,169 @@
+//! `oncelog repair` mends the logs of a stopped broker.
+//!
+//! The plan is made on the directory as it will be after the journal is replayed (`plan.rs`), and is printed
+//! (`report.rs`) before anything changes (`apply.rs`). `store::log::repair` has the rules for one log.
+
+mod apply;
+mod plan;
+mod report;
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::backup::{give_to_owner, is_backup, refuse_unfinished};
+use crate::cli::Repair;
+use crate::clock::Clock;
+use crate::engine::coordinator::rows::Rows;
+use crate::store::StoreError;
+use crate::store::dir_lock::{self, DirLock};
+use crate::store::disk::Disk;
+use crate::store::journal;
+use crate::store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
+use crate::store::names::{META, REPAIR_UNFINISHED};
+use crate::store::os_disk::OsDisk;
+use crate::store::space::{Space, SpaceLimits};
+use crate::verify::{self, Overlay, VerifyError};
+use apply::RowStore;
+use plan::Plan;
+
+/// Refuses to start a broker on a directory whose repair was interrupted.
+pub fn refuse_interrupted(data_dir: &Path) -> Result<(), String> {
+    match data_dir.join(REPAIR_UNFINISHED).exists() {
+        true => Err(format!(
+            "the repair of data_dir = {0} was interrupted: run oncelog repair {0} again, with the same flags",
+            data_dir.display()
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Repairs the directory at `root` and writes the plan and the result to `out`. Fails if any damage remains.
+pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
+    verify::check_access(root)?;
+    refuse_unfinished(root).map_err(VerifyError::Failed)?;
+    let _lock = if flags.dry_run { DirLock::take_shared(root) } else { DirLock::take(root).map(Some) }
+        .map_err(|error| in_use(root, &error))?;
+    let clock = Clock::system();
+    let view = Arc::new(Overlay::new(OsDisk::read_only(root)?)) as Arc<dyn Disk>;
+    let found = read_meta(root, &*view, &clock)?;
+    let backup = flags.from.as_deref().map(|backup| open_backup(backup, &found, &clock)).transpose()?;
+    let plan = Plan::make(&view, &found, backup.as_ref().map(|(disk, _)| disk), flags, &clock).map_err(unreadable)?;
+    // Unlike other commands, this one must not report success when its reader has gone.
+    let mut print = |text: &str| {
+        let printed = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+        printed.map_err(|error| VerifyError::Failed(format!("the report cannot be written: {error}")))
+    };
+    print(&report::plan(&plan))?;
+    if !flags.dry_run && plan.changes_anything() {
+        let disk: Arc<dyn Disk> = Arc::new(OsDisk::existing(root).map_err(|error| in_use(root, &error))?);
+        let store = LazyMeta { disk: Arc::clone(&disk), root, clock: &clock, opened: None };
+        let applied = apply::apply(&disk, &plan, store);
+        give_to_owner(root, plan.dirs()).map_err(VerifyError::Failed)?;
+        applied.map_err(|error| VerifyError::Failed(format!("{error}; remove the cause and run the repair again")))?;
+        check_result(root, &plan, &clock)?;
+    }
+    print(&report::verdict(&plan, root, flags).map_err(VerifyError::Failed)?)
+}
+
+fn in_use(root: &Path, error: &io::Error) -> VerifyError {
+    VerifyError::Failed(match error.kind() == io::ErrorKind::WouldBlock {
+        true => format!("{} is in use by {}: stop it first", root.display(), dir_lock::holder(root)),
+        false => format!("{}: {error}", root.display()),
+    })
+}
+
+/// Bytes that cannot be read are not given up, because the error may pass.
+fn unreadable(error: StoreError) -> VerifyError {
+    VerifyError::Failed(format!(
+        "{error}; nothing was changed. If the device cannot read a part of a segment, replace the file by a copy that has \
+         zeros there (ddrescue), and run the repair again"
+    ))
+}
+
+/// Reads `meta.db` and the journal. Logs are repaired by what these say, so they must be sound themselves.
+fn read_meta(root: &Path, disk: &dyn Disk, clock: &Clock) -> Result<InspectedMeta, VerifyError> {
+    let beyond = |why: &str| VerifyError::Failed(format!("{why}; only logs can be repaired, so restore a backup"));
+    let found = match verify::inspect_meta(root, disk, clock) {
+        Err(StoreError::Damaged(why)) => return Err(beyond(&why)),
+        found => found?,
+    };
+    if let Some(flaw) = found.flaws.first() {
+        return Err(beyond(&format!("{META}: {flaw}")));
+    }
+    if let Some(why) = found.refused.as_ref().or(found.journal.as_ref().err()) {
+        return Err(VerifyError::Failed(why.clone()));
+    }
+    if is_backup(root) && !found.started {
+        let label = root.display();
+        return Err(VerifyError::Failed(format!("{label} is a backup: restore it, and repair the restored directory")));
+    }
+    Ok(found)
+}
+
+fn open_backup(
+    backup: &Path,
+    found: &InspectedMeta,
+    clock: &Clock,
+) -> Result<(Arc<dyn Disk>, Option<DirLock>), VerifyError> {
+    verify::check_access(backup)?;
+    let lock = DirLock::take_shared(backup).map_err(|error| in_use(backup, &error))?;
+    let disk = OsDisk::read_only(backup).map_err(|error| in_use(backup, &error))?;
+    let (label, ours) = (backup.display(), &found.boot.cluster_id);
+    match verify::inspect_meta(backup, &disk, clock).map(|theirs| theirs.boot.cluster_id) {
+        Ok(theirs) if theirs == *ours => Ok((Arc::new(disk), lock)),
+        Ok(theirs) => Err(VerifyError::Failed(format!(
+            "{label} is a backup of the broker with cluster id {theirs}, and this one has {ours}"
+        ))),
+        Err(error) => Err(VerifyError::Failed(format!("{label}: {error}"))),
+    }
+}
+
+/// Verifies the repaired logs from their files.
+fn check_result(root: &Path, plan: &Plan<'_>, clock: &Clock) -> Result<(), VerifyError> {
+    let view = Arc::new(Overlay::new(OsDisk::read_only(root)?)) as Arc<dyn Disk>;
+    let found = read_meta(root, &*view, clock)?;
+    match plan.remaining(&view, &found, clock)?.as_slice() {
+        [] => Ok(()),
+        left => {
+            let lines: Vec<String> = left.iter().map(ToString::to_string).collect();
+            Err(VerifyError::Failed(format!("this damage cannot be repaired:\n{}", lines.join("\n"))))
+        }
+    }
+}
+
+/// Opens `meta.db` only if it must change. That counts as a startup which ends before any partition is opened.
+struct LazyMeta<'a> {
+    disk: Arc<dyn Disk>,
+    root: &'a Path,
+    clock: &'a Clock,
+    /// The database, and whether the broker had shut down cleanly.
+    opened: Option<(Meta, WalFile, bool)>,
+}
+
+impl RowStore for LazyMeta<'_> {
+    fn replay_journal(&mut self) -> Result<(), StoreError> {
+        if self.opened.is_none() {
+            let (mut meta, boot, wal) = Meta::open(&self.disk, self.root, "", self.clock.now().wall_ms)?;
+            journal::start(&self.disk, &Space::new(Arc::clone(&self.disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
+            self.opened = Some((meta, wal, boot.clean));
+        }
+        Ok(())
+    }
+
+    fn finish(mut self, rows: &Rows) -> Result<(), StoreError> {
+        if !rows.is_empty() {
+            self.replay_journal()?;
+        }
+        let Some((mut meta, wal, was_clean)) = self.opened else { return Ok(()) };
+        if !rows.is_empty() {
+            meta.commit(rows)?;
+        }
+        wal.sync()?;
+        // After a kill, the next startup still has to recover the logs.
+        if was_clean { Box::new(meta).close() } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,190 @@
+//! Finds the damaged logs of a data directory and plans the repair of each.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::cli::Repair;
+use crate::clock::Clock;
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::log::epochs::topic_id_text;
+use crate::engine::{Offset, Outcome, PartitionId, TopicId};
+use crate::store::StoreError;
+use crate::store::disk::{Disk, read_file};
+use crate::store::journal::needed_lengths;
+use crate::store::log::repair::{self, Decided, LogPlan, LogState, Losses};
+use crate::store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
+use crate::store::meta::InspectedMeta;
+use crate::store::names::REPAIR_UNFINISHED;
+use crate::verify::{Checker, StoredPartition};
+
+pub(super) struct Plan<'a> {
+    pub(super) found: &'a InspectedMeta,
+    pub(super) backup: Option<&'a Arc<dyn Disk>>,
+    pub(super) losses: Losses,
+    /// The segments that are too short for the journal, with the lengths that they need.
+    pub(super) short: BTreeMap<PathBuf, BTreeMap<Offset, u64>>,
+    pub(super) logs: Vec<DamagedLog<'a>>,
+    /// The directories that an earlier repair has begun to change.
+    pub(super) interrupted: BTreeSet<PathBuf>,
+    /// Damage that belongs to no log.
+    pub(super) other: Vec<Finding>,
+}
+
+pub(super) struct DamagedLog<'a> {
+    pub(super) id: PartitionId,
+    pub(super) row: PartitionRow,
+    pub(super) dir: PathBuf,
+    /// The same log's directory in the backup.
+    pub(super) backup_dir: Option<PathBuf>,
+    pub(super) state: LogState<'a>,
+    pub(super) damage: Vec<Finding>,
+    pub(super) plan: LogPlan,
+}
+
+impl<'a> Plan<'a> {
+    /// Replays the journal into `view`, which must keep its changes in memory, and plans the repair of the result.
+    pub(super) fn make(
+        view: &Arc<dyn Disk>,
+        found: &'a InspectedMeta,
+        backup: Option<&'a Arc<dyn Disk>>,
+        flags: &Repair,
+        clock: &Clock,
+    ) -> Result<Self, StoreError> {
+        let losses = if flags.give_up { Losses::Accept } else { Losses::Refuse };
+        let (short, interrupted) = (short_segments(&**view, found)?, interrupted(&**view)?);
+        short.iter().try_for_each(|(dir, lengths)| repair::make_room(view, dir, lengths))?;
+        let checker = Checker::new(view, found)?;
+        let mut plan = Self { found, backup, losses, short, logs: Vec::new(), interrupted, other: Vec::new() };
+        let mut progress = checker.progress(clock);
+        for part in &checker.parts {
+            let damage = only_damage(checker.check(part, &mut progress)?.findings);
+            // Replay may have filled all that was missing.
+            let is_begun = plan.interrupted.contains(&part.dir) || plan.short.contains_key(&part.dir);
+            match part.row {
+                Some(row) if is_begun || !damage.is_empty() => {
+                    let state = state_of(&checker, part, row, flags);
+                    let log = plan.log(view, (part, row), state, damage)?;
+                    plan.logs.push(log);
+                }
+                Some(_) | None => plan.other.extend(damage),
+            }
+        }
+        plan.other.extend(only_damage(checker.unknown_dirs()?));
+        Ok(plan)
+    }
+
+    fn log(
+        &self,
+        view: &Arc<dyn Disk>,
+        (part, row): (&StoredPartition<'_>, &PartitionRow),
+        state: LogState<'a>,
+        damage: Vec<Finding>,
+    ) -> Result<DamagedLog<'a>, StoreError> {
+        let in_backup = |backup: &Arc<dyn Disk>| {
+            let dir = stored_dir(&**backup, part.topic.name.as_str(), row.index)?;
+            Ok::<_, StoreError>((dir_owner(&**backup, &dir)? == DirOwner::Topic(row.topic)).then_some(dir))
+        };
+        let backup_dir = self.backup.map(in_backup).transpose()?.flatten();
+        let plan = match (dir_owner(&**view, &part.dir)?, &part.replayed.damage) {
+            (DirOwner::Topic(topic), _) if !is_nearly(topic, row.topic) => {
+                LogPlan::refused("its files are those of another topic: move them away".to_owned())
+            }
+            (_, Some(why)) => LogPlan::refused(format!("the journal cannot be replayed into it: {why}")),
+            (_, None) => repair::plan(view, &part.dir, &state, self.backup.zip(backup_dir.as_deref()))?,
+        };
+        Ok(DamagedLog { id: part.id, row: *row, dir: part.dir.clone(), backup_dir, state, damage, plan })
+    }
+
+    /// The logs that will be sound afterwards.
+    pub(super) fn complete(&self) -> impl Iterator<Item = &DamagedLog<'a>> {
+        self.logs.iter().filter(|log| log.plan.is_complete(self.losses))
+    }
+
+    pub(super) fn changes_anything(&self) -> bool {
+        self.complete().next().is_some()
+            || self.logs.iter().any(|log| log.plan.has_lossless_part())
+            || !self.interrupted.is_empty()
+    }
+
+    pub(super) fn dirs(&self) -> impl Iterator<Item = &Path> {
+        self.logs.iter().map(|log| log.dir.as_path())
+    }
+
+    /// Returns the damage that the logs with a complete plan have in `view`.
+    pub(super) fn remaining(
+        &self,
+        view: &Arc<dyn Disk>,
+        found: &InspectedMeta,
+        clock: &Clock,
+    ) -> Result<Vec<Finding>, StoreError> {
+        let repaired: BTreeSet<PartitionId> = self.complete().map(|log| log.id).collect();
+        let (checker, mut left) = (Checker::new(view, found)?, Vec::new());
+        let mut progress = checker.progress(clock);
+        for part in checker.parts.iter().filter(|part| repaired.contains(&part.id)) {
+            left.extend(only_damage(checker.check(part, &mut progress)?.findings));
+        }
+        Ok(left)
+    }
+}
+
+fn only_damage(mut findings: Vec<Finding>) -> Vec<Finding> {
+    findings.retain(|finding| finding.kind == FindingKind::Damage);
+    findings
+}
+
+/// Topic ids are random, so one that differs from ours in a single character is ours with damage.
+fn is_nearly(found: TopicId, ours: TopicId) -> bool {
+    topic_id_text(found).bytes().zip(topic_id_text(ours).bytes()).filter(|(found, ours)| found != ours).count() <= 1
+}
+
+fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &PartitionRow, flags: &Repair) -> LogState<'a> {
+    let rows = &checker.found.rows;
+    let decided = rows.pending_markers.iter().filter_map(|(_, pending)| {
+        let sealed_end = pending.parts.get(&part.id)?.sealed_end;
+        Some(Decided { producer_id: pending.marker.id, sealed_end, outcome: pending.outcome })
+    });
+    let ongoing = rows.txns.iter().filter(|(_, txn)| txn.ongoing().is_some_and(|it| it.parts.contains(&part.id)));
+    let named = [(&flags.commit, Some(Outcome::Commit)), (&flags.abort, Some(Outcome::Abort)), (&flags.open, None)];
+    let chosen = named.into_iter().flat_map(|(named, outcome)| {
+        named.iter().filter(|(dir, _)| Path::new(dir) == part.dir).map(move |(_, offset)| (*offset, outcome))
+    });
+    LogState {
+        topic: row.topic,
+        facts: checker.facts(part, row),
+        is_transactional: row.transactional,
+        decided: decided.collect(),
+        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect(),
+        chosen: chosen.collect(),
+    }
+}
+
+/// Finds the logs that the journal cannot be replayed into, because their files are missing or end too early.
+fn short_segments(
+    disk: &dyn Disk,
+    found: &InspectedMeta,
+) -> Result<BTreeMap<PathBuf, BTreeMap<Offset, u64>>, StoreError> {
+    let Ok(journal) = &found.journal else { return Ok(BTreeMap::new()) };
+    let (mut needed, mut short) = (needed_lengths(disk, journal, &found.rows)?, BTreeMap::new());
+    for topic in &found.rows.topics {
+        for (index, lengths) in topic.numbered_parts().filter_map(|(index, id)| Some((index, needed.remove(&id)?))) {
+            let dir = stored_dir(disk, topic.name.as_str(), index)?;
+            let is_short = match dir_owner(disk, &dir)? {
+                DirOwner::Absent => true,
+                DirOwner::Topic(owner) if owner != topic.id => false,
+                DirOwner::Topic(_) | DirOwner::Unknown => !repair::has_room(disk, &dir, &lengths)?,
+            };
+            short.extend(is_short.then_some((dir, lengths)));
+        }
+    }
+    Ok(short)
+}
+
+fn interrupted(disk: &dyn Disk) -> Result<BTreeSet<PathBuf>, StoreError> {
+    match read_file(disk, Path::new(REPAIR_UNFINISHED), u64::MAX) {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).split('\n').map(PathBuf::from).collect()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        Err(error) => Err(StoreError::from_read(REPAIR_UNFINISHED, &error)),
+    }
+}

@@ -1,0 +1,533 @@
+//! Damages the files of a harness, repairs them, and compares what a new start serves with what it would have served.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use super::*;
+use crate::engine::batch::Header;
+use crate::engine::log::Incarnations;
+use crate::engine::{Offset, Outcome, PartitionId, Producer};
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::ReadBatch;
+use crate::runtime::harness::store::FakeDb;
+use crate::runtime::harness::{Db, Harness};
+use crate::store::journal::{JournaledRows, StoredJournal};
+use crate::store::log::repair::MendKind;
+use crate::store::mem_disk::{MemDisk, PowerCut};
+use crate::store::meta::{Boot, CacheTrust, DirContents};
+use crate::store::names::partition_file;
+use crate::store::this_boot::BootNotes;
+
+const DIR: &str = "t-0";
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, end: usize) -> usize {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(self.0 >> 33).unwrap() % end
+    }
+}
+
+/// The seeds of a random test. `REPAIR_SEEDS` sets their number for a long run.
+fn seeds(usual: u64) -> Range<u64> {
+    0..std::env::var("REPAIR_SEEDS").map_or(usual, |count| count.parse().unwrap())
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum End {
+    Stopped,
+    Killed,
+    KilledWithoutJournal,
+}
+
+const ENDS: [End; 3] = [End::Stopped, End::Killed, End::KilledWithoutJournal];
+
+/// A data directory that no broker runs on.
+struct Data {
+    disk: MemDisk,
+    db: FakeDb,
+    options: HarnessOptions,
+    incarnation: i32,
+    is_clean: bool,
+    part: PartitionId,
+    /// Each producer with its next sequence. The first has an open transaction.
+    producers: Vec<(Producer, i32)>,
+}
+
+/// What consumers get once the open transaction is committed.
+#[derive(Debug, PartialEq, Eq)]
+struct Served {
+    all: Vec<ReadBatch>,
+    committed: Vec<ReadBatch>,
+    end: Offset,
+    /// The first offset of the transaction that was open.
+    open_from: Offset,
+}
+
+impl Served {
+    /// The flags that give up what is lost and name the true outcome of the transactions at these offsets.
+    fn answer(&self, unknown: &[Offset]) -> Repair {
+        let at = |offset: Offset| self.committed.iter().find(|it| it.header.base_offset == offset);
+        let open_by = at(self.open_from).map(|it| it.header.producer_id);
+        let mut flags = give_up();
+        for offset in unknown.iter().copied() {
+            let list = match at(offset) {
+                Some(it) if offset >= self.open_from && Some(it.header.producer_id) == open_by => &mut flags.open,
+                Some(_) => &mut flags.commit,
+                None => &mut flags.abort,
+            };
+            list.push((DIR.to_owned(), offset));
+        }
+        flags
+    }
+}
+
+impl Data {
+    /// Writes interleaved transactions and plain records, over several segments and leader epochs.
+    fn written(seed: u64, end: End) -> Self {
+        let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
+        let mut harness =
+            Harness::new(HarnessOptions { segment_bytes: 900, journal_bytes, ..HarnessOptions::default() });
+        harness.tracing = false;
+        let part = harness.topic("t", 1)[0];
+        let mut producers = NAMES.map(|name| (harness.init(name), 0)).to_vec();
+        let (mut random, mut is_open) = (Random(seed), [false; 3]);
+        for step in 0..56 {
+            let who = if step < 52 { random.below(4) } else { (55 - step) % 4 };
+            if step == 15 || step == 36 {
+                harness.stop();
+                harness.start(true);
+            }
+            let Some((producer, sequence)) = producers.get_mut(who) else {
+                harness.plain(&"v".repeat(random.below(60)), part).unwrap();
+                continue;
+            };
+            if is_open[who] && if step < 52 { random.below(2) == 0 } else { who > 0 } {
+                let outcome = [Outcome::Commit, Outcome::Abort][random.below(2)];
+                harness.end(NAMES[who], *producer, outcome).unwrap();
+                is_open[who] = false;
+            } else if step < 52 || who == 0 {
+                harness.add(NAMES[who], *producer, &[part]);
+                harness.produce(NAMES[who], (*producer, *sequence), part);
+                (*sequence, is_open[who]) = (*sequence + 1, true);
+            }
+        }
+        Self::left_by(harness, end == End::Stopped, part, producers)
+    }
+
+    fn left_by(mut harness: Harness, is_clean: bool, part: PartitionId, producers: Vec<(Producer, i32)>) -> Self {
+        if is_clean {
+            harness.stop();
+        }
+        assert_eq!(harness.broken, None);
+        let Harness { options, incarnation, .. } = harness;
+        Self { disk: harness.disk.killed(), db: harness.fake(), options, incarnation, is_clean, part, producers }.copy()
+    }
+
+    fn copy(&self) -> Self {
+        let db = self.db.after_cut(self.db.may_keep().1);
+        Self { disk: self.disk.killed(), db, producers: self.producers.clone(), ..*self }
+    }
+
+    fn start(&self) -> Harness {
+        let (copy, mut harness) = (self.copy(), Harness::new(self.options));
+        (harness.disk, harness.db, harness.incarnation) = (copy.disk, Db::Fake(copy.db), self.incarnation);
+        harness.tracing = false;
+        harness.start(self.is_clean);
+        assert_eq!(harness.broken, None);
+        harness
+    }
+
+    /// Lets a broker find the damage, as it does before an operator hears of it.
+    fn after_a_start(&self) -> Self {
+        Self::left_by(self.start(), true, self.part, self.producers.clone())
+    }
+
+    fn served(&self) -> Served {
+        let mut harness = self.start();
+        let open_from = harness.last_stable(self.part);
+        harness.end(NAMES[0], self.producers[0].0, Outcome::Commit).unwrap();
+        let end = harness.plain("next", self.part).unwrap();
+        assert_eq!(harness.last_stable(self.part), end + 1, "a transaction stays open");
+        let with_records = |mut batches: Vec<ReadBatch>| {
+            batches.retain(|it| it.header.count > 0 && !it.header.is_control() && it.header.base_offset < end);
+            batches
+        };
+        Served {
+            all: with_records(harness.read(self.part, false)),
+            committed: with_records(harness.read_committed(self.part)),
+            end,
+            open_from,
+        }
+    }
+
+    fn files(&self, suffix: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+        let names =
+            self.disk.list(Path::new(DIR)).unwrap_or_default().into_iter().filter(|name| name.ends_with(suffix));
+        let paths = names.map(|name| Path::new(DIR).join(name));
+        paths.map(|path| (path.clone(), self.disk.content(&path).unwrap())).collect()
+    }
+
+    /// Every batch with its file and position.
+    fn batches(&self) -> Vec<(PathBuf, Range<usize>, Header)> {
+        let mut found = Vec::new();
+        for (path, bytes) in self.files(".log") {
+            let mut at = 0;
+            while let Some(header) = Header::read(&bytes[at..]) {
+                found.push((path.clone(), at..at + header.size().unwrap(), header));
+                at += header.size().unwrap();
+            }
+        }
+        found
+    }
+
+    fn flip(&self, path: &Path, bit: usize) {
+        self.disk.damage(path, |bytes| bytes[bit / 8] ^= 1 << (bit % 8)).unwrap();
+    }
+
+    fn remove(&self, path: &Path) {
+        self.disk.remove(path).and_then(|()| self.disk.sync_dir(Path::new(DIR))).unwrap();
+    }
+
+    fn inspected(&self) -> InspectedMeta {
+        let journal = self.db.journal_id().unwrap().map(|id| StoredJournal::read(&self.disk, id).unwrap());
+        let (starts, cluster_id) = (Incarnations::up_to(self.incarnation + 1), String::new());
+        InspectedMeta {
+            rows: self.db.load(),
+            journal: Ok(journal.unwrap_or_default()),
+            boot: Boot {
+                starts,
+                clean: self.is_clean,
+                found: DirContents::Data,
+                cluster_id,
+                cache: CacheTrust::Verified,
+            },
+            notes: BootNotes::read(&self.disk).unwrap(),
+            refused: None,
+            started: false,
+            flaws: Vec::new(),
+        }
+    }
+
+    fn view(&self) -> Arc<dyn Disk> {
+        Arc::new(Overlay::new(self.disk.clone()))
+    }
+
+    /// Runs the command. The power may fail after `changes` changes to the disk.
+    fn repair(&mut self, flags: &Repair, backup: Option<&Self>, changes: Option<u64>) -> Repaired {
+        let (found, clock) = (self.inspected(), Clock::manual(0));
+        let backup = backup.map(|backup| Arc::new(backup.disk.killed()) as Arc<dyn Disk>);
+        let plan = Plan::make(&self.view(), &found, backup.as_ref(), flags, &clock).unwrap();
+        let mends = || plan.logs.iter().flat_map(|log| &log.plan.mends);
+        let mut repaired = Repaired {
+            text: report::plan(&plan),
+            lost: mends().filter(|it| matches!(it.kind, MendKind::Lost(_))).map(|it| it.offsets.clone()).collect(),
+            unknown: plan.logs.iter().flat_map(|log| &log.plan.unknown).map(|(_, offset)| *offset).collect(),
+            is_done: report::verdict(&plan, Path::new("data"), flags).is_ok(),
+        };
+        if plan.changes_anything() {
+            changes.into_iter().for_each(|changes| self.disk.power().off_after(changes));
+            let applied = apply::apply(&(Arc::new(self.disk.clone()) as _), &plan, &mut *self);
+            if self.disk.power().is_off() {
+                repaired.is_done = false;
+                return repaired;
+            }
+            self.disk.power().on();
+            applied.unwrap();
+            assert_eq!(plan.remaining(&self.view(), &self.inspected(), &clock).unwrap(), [], "{}", repaired.text);
+        }
+        assert!(
+            self.files("").keys().all(|path| partition_file(path.file_name().unwrap().to_str().unwrap()).is_some())
+        );
+        repaired
+    }
+
+    /// Gives up what is lost, and names the true outcome of each transaction that the command asks about.
+    fn give_up(&mut self, backup: Option<&Self>, truth: &Served) -> Repaired {
+        let first = self.copy().repair(&give_up(), backup, None);
+        let repaired = self.repair(&truth.answer(&first.unknown), backup, None);
+        Repaired { unknown: first.unknown, ..repaired }
+    }
+}
+
+impl RowStore for &mut Data {
+    fn replay_journal(&mut self) -> Result<(), StoreError> {
+        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
+        journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut self.db, 0, 0).map(drop)
+    }
+
+    fn finish(self, rows: &Rows) -> Result<(), StoreError> {
+        // These flushes let the power fail before the commit and after it.
+        let flush = || self.disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("rows", &error));
+        flush()?;
+        self.db.clone().commit(rows)?;
+        self.db.flush();
+        flush()
+    }
+}
+
+struct Repaired {
+    text: String,
+    lost: Vec<Range<Offset>>,
+    unknown: Vec<Offset>,
+    is_done: bool,
+}
+
+fn give_up() -> Repair {
+    Repair { give_up: true, ..Repair::default() }
+}
+
+/// Checks that exactly the lost offsets are missing, that no outcome has changed, and that no offset is used again.
+fn check(data: &Data, truth: &Served, repaired: &Repaired, case: &str) {
+    let case = format!("{case}\n{}", repaired.text);
+    assert!(repaired.is_done, "{case}");
+    assert!(!data.disk.exists(Path::new(REPAIR_UNFINISHED)).unwrap(), "{case}");
+    let left = |batches: &[ReadBatch]| -> Vec<(Offset, Vec<u8>)> {
+        let left = batches.iter().filter(|it| repaired.lost.iter().all(|lost| !lost.contains(&it.header.base_offset)));
+        left.map(|it| (it.header.base_offset, it.payload.clone())).collect()
+    };
+    let served = data.served();
+    assert_eq!((left(&served.all), served.all.len()), (left(&truth.all), left(&truth.all).len()), "{case}");
+    assert_eq!(left(&served.committed), left(&truth.committed), "{case}");
+    assert!(served.end >= truth.end, "offset {} is used again: {case}", served.end);
+}
+
+#[test]
+fn a_flipped_bit_costs_one_batch_at_most_and_none_with_a_backup() {
+    let (mut losses, mut mended) = (0, 0);
+    for seed in seeds(3) {
+        let (mut random, end) = (Random(seed), ENDS[usize::try_from(seed % 3).unwrap()]);
+        let sound = Data::written(seed, end);
+        let (truth, batches) = (sound.served(), sound.batches());
+        for round in 0..24 {
+            // Half of the flips are in the fields that no checksum covers, and some in the last batch.
+            let (path, bytes, _) = &batches[if round < 4 { batches.len() - 1 } else { random.below(batches.len()) }];
+            let bit = bytes.start * 8 + random.below(if round % 2 == 0 { 17 } else { bytes.len() } * 8);
+            let case = format!("seed {seed}, {end:?}, bit {bit} of {}", path.display());
+            let mut data = sound.copy();
+            data.flip(path, bit);
+            if round % 3 == 0 {
+                data = data.after_a_start();
+            }
+            let mut restored = data.copy();
+            let repaired = restored.repair(&Repair::default(), Some(&sound), None);
+            check(&restored, &truth, &repaired, &case);
+            // The next start mends what the journal holds.
+            let is_journaled = end == End::Killed && repaired.text.is_empty();
+            assert!(is_journaled || restored.files(".log") == sound.files(".log"), "{case}\n{}", repaired.text);
+
+            let repaired = data.repair(&give_up(), None, None);
+            check(&data, &truth, &repaired, &case);
+            assert!(repaired.lost.iter().map(|lost| lost.end - lost.start).sum::<i64>() <= 1, "{case}");
+            assert_eq!(data.served().end, truth.end, "{case}");
+            let (mut harness, (producer, sequence)) = (data.start(), data.producers[0]);
+            assert_eq!(harness.produce(NAMES[0], (producer, sequence), data.part), truth.end - 1, "{case}");
+            (losses, mended) =
+                (losses + repaired.lost.len(), mended + usize::from(repaired.text.contains("put right")));
+        }
+    }
+    assert!(losses > 3 && mended > 3, "{losses} batches were lost and {mended} put right");
+}
+
+/// Applies one of the kinds of damage that are wider than a bit, and describes it.
+fn wreck(data: &Data, kind: usize, random: &mut Random) -> String {
+    let logs: Vec<(PathBuf, Vec<u8>)> = data.files(".log").into_iter().collect();
+    let (path, bytes) = &logs[if random.below(3) == 0 { logs.len() - 1 } else { random.below(logs.len()) }];
+    let start = random.below(bytes.len());
+    let end = bytes.len().min(start + 2 + random.below(400));
+    match kind {
+        0 => data.disk.damage(path, |bytes| bytes[start..end].iter_mut().for_each(|byte| *byte ^= 0x5a)).unwrap(),
+        1 => data.disk.damage(path, |bytes| bytes[start..end].fill(0)).unwrap(),
+        2 => data.disk.damage(path, |bytes| bytes.truncate(start)).unwrap(),
+        3 => data.remove(path),
+        4 => {
+            data.files("").keys().filter(|file| file.file_stem() == path.file_stem()).for_each(|file| data.remove(file))
+        }
+        _ => {
+            data.files("").keys().for_each(|file| data.remove(file));
+            data.disk.remove_dir(Path::new(DIR)).and_then(|()| data.disk.sync_dir(Path::new(""))).unwrap();
+        }
+    }
+    format!("damage {kind} at bytes {start}..{end} of {}", path.display())
+}
+
+#[test]
+fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
+    let (mut markers, mut asked) = (0, 0);
+    for seed in seeds(6) {
+        // Without a journal, nothing proves after a kill that a log was longer.
+        let (mut random, end) = (Random(seed), ENDS[usize::try_from(seed % 2).unwrap()]);
+        let sound = Data::written(seed, end);
+        let truth = sound.served();
+        for round in 0..18 {
+            let mut data = sound.copy();
+            let mut case = format!("seed {seed}, {end:?}, {}", wreck(&data, round % 6, &mut random));
+            if round % 6 < 2 && round > 6 {
+                case = format!("{case}, {}", wreck(&data, 0, &mut random));
+            }
+            if round % 4 == 0 {
+                data = data.after_a_start();
+            }
+            let mut restored = data.copy();
+            let repaired = restored.give_up(Some(&sound), &truth);
+            check(&restored, &truth, &repaired, &case);
+            assert!(repaired.lost.iter().all(|lost| lost.start >= truth.end - 1), "{case}\n{}", repaired.text);
+
+            let repaired = data.give_up(None, &truth);
+            check(&data, &truth, &repaired, &case);
+            let has_indexes = end == End::Stopped && round % 6 < 4;
+            assert!(repaired.unknown.is_empty() || !has_indexes, "{case}\n{}", repaired.text);
+            (markers, asked) = (markers + repaired.text.matches("marker: ").count(), asked + repaired.unknown.len());
+        }
+    }
+    assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
+}
+
+#[test]
+fn a_repair_that_is_interrupted_at_any_change_is_finished_by_the_next() {
+    let mut points = 0;
+    for (seed, end, kind, has_backup) in
+        [(1, End::Stopped, 1, false), (2, End::Killed, 3, false), (3, End::Killed, 2, true), (4, End::Stopped, 5, true)]
+    {
+        let (sound, mut random) = (Data::written(seed, end), Random(seed));
+        let (truth, damaged, backup) = (sound.served(), sound.copy(), has_backup.then_some(&sound));
+        let (active, bytes, _) = damaged.batches().into_iter().rfind(|(.., it)| !it.is_control()).unwrap();
+        // This moves the recovery point or the journal's positions.
+        damaged.flip(&active, bytes.end * 8 - 9);
+        let case = format!("seed {seed}, {}", wreck(&damaged, kind, &mut random));
+        let whole = damaged.copy().give_up(backup, &truth);
+        let flags = truth.answer(&whole.unknown);
+        for changes in 1.. {
+            let mut cut = damaged.copy();
+            if cut.repair(&flags, backup, Some(changes)).is_done {
+                break;
+            }
+            let how = if changes % 2 == 0 { PowerCut::LoseAll } else { PowerCut::Seed(changes) };
+            for (how, disk) in [cut.disk.killed(), cut.disk.crash(how)].into_iter().enumerate() {
+                let (case, mut data) =
+                    (format!("{case}, crash {how} at change {changes}"), Data { disk, ..cut.copy() });
+                let is_guarded = data.disk.exists(Path::new(REPAIR_UNFINISHED)).unwrap();
+                let again = data.repair(&flags, backup, None);
+                let has_mends = ["lost: ", "put back: "].iter().any(|word| again.text.contains(word));
+                let is_changed = cut.files(".removed") != damaged.files(".removed");
+                assert!(is_guarded || !is_changed || !has_mends || how > 0, "a broker could have started: {case}");
+                check(&data, &truth, &Repaired { lost: whole.lost.clone(), ..again }, &case);
+                points += 1;
+            }
+        }
+    }
+    println!("{points} crashes");
+    assert!(points > 200, "{points}");
+}
+
+#[test]
+fn an_outcome_that_nothing_tells_is_asked_for_and_not_guessed() {
+    for (seed, outcome) in [(1, Outcome::Commit), (2, Outcome::Abort), (3, Outcome::Commit), (4, Outcome::Abort)] {
+        let written = Data::written(seed, End::KilledWithoutJournal);
+        let (mut harness, part, (producer, sequence)) = (written.start(), written.part, written.producers[1]);
+        let mut firsts = Vec::new();
+        for (sequence, outcome) in (sequence..).zip([outcome, Outcome::Abort, Outcome::Commit]) {
+            harness.add("b", producer, &[part]);
+            firsts.push(harness.produce("b", (producer, sequence), part));
+            harness.end("b", producer, outcome).unwrap();
+        }
+        harness.run_for(1_000);
+        let mut data = Data::left_by(harness, false, part, written.producers.clone());
+        let truth = data.served();
+        let (path, bytes, _) = data.batches().into_iter().find(|(.., it)| it.base_offset == firsts[0] + 1).unwrap();
+        data.disk.damage(&path, |found| found[bytes].fill(0xff)).unwrap();
+        let before = data.files("");
+        let refused = data.repair(&give_up(), None, None);
+        assert!(
+            !refused.is_done && refused.text.contains(&format!("--commit {DIR}:{}", firsts[0])),
+            "{}",
+            refused.text
+        );
+        assert_eq!(data.files(""), before);
+        let repaired = data.give_up(None, &truth);
+        check(&data, &truth, &repaired, &format!("seed {seed}"));
+    }
+}
+
+#[test]
+fn a_backup_of_another_history_gives_nothing() {
+    for (seed, width) in [(1, 1), (2, 1), (3, 30), (4, 200)] {
+        let common = Data::written(seed, End::Stopped);
+        let fork = |value: &str, later: i32| {
+            let mut harness = Data { incarnation: common.incarnation + later, ..common.copy() }.start();
+            let offsets: Vec<Offset> = (0..8).map(|_| harness.plain(value, common.part).unwrap()).collect();
+            (Data::left_by(harness, true, common.part, common.producers.clone()), offsets[0])
+        };
+        // Two starts within one second have the same leader epoch.
+        let ((theirs, _), (mut ours, first)) = (fork("theirs", 0), fork("ours..", i32::from(seed % 2 == 0)));
+        let truth = ours.served();
+        let (path, bytes, _) = ours.batches().into_iter().find(|(.., it)| it.base_offset == first + 1).unwrap();
+        let wreck = |found: &mut Vec<u8>| found.iter_mut().skip(bytes.end - 2).take(width).for_each(|byte| *byte ^= 1);
+        ours.disk.damage(&path, wreck).unwrap();
+        let before = ours.files("");
+        let refused = ours.repair(&Repair::default(), Some(&theirs), None);
+        assert!(!refused.is_done && refused.text.contains("another history"), "seed {seed}: {}", refused.text);
+        assert_eq!(ours.files(""), before);
+        let repaired = ours.give_up(Some(&theirs), &truth);
+        check(&ours, &truth, &repaired, &format!("seed {seed}"));
+    }
+}
+
+#[test]
+fn what_an_older_backup_has_is_put_back_even_if_the_rest_is_not_given_up() {
+    let old = Data::written(7, End::Stopped);
+    let mut harness = old.start();
+    (0..20).for_each(|_| assert!(harness.plain("newer", old.part).is_ok()));
+    let mut data = Data::left_by(harness, true, old.part, old.producers.clone());
+    let (truth, sound, batches) = (data.served(), data.files(".log"), data.batches());
+    let (first, last) = (&batches[0], &batches[batches.len() - 1]);
+    data.remove(&first.0);
+    data.flip(&last.0, last.1.end * 8 - 20);
+    let damaged = data.disk.content(&last.0).unwrap();
+    assert!(!data.repair(&Repair::default(), Some(&old), None).is_done);
+    assert_eq!((&data.files(".log")[&first.0], &data.files(".log")[&last.0]), (&sound[&first.0], &damaged));
+    let repaired = data.repair(&give_up(), None, None);
+    check(&data, &truth, &repaired, "the rest");
+    assert_eq!(repaired.lost.iter().cloned().flatten().collect::<Vec<_>>(), [last.2.base_offset]);
+    assert_eq!(data.files(".removed").into_values().collect::<Vec<_>>(), [&damaged[last.1.clone()]]);
+}
+
+#[test]
+fn a_flipped_bit_in_any_other_file_of_a_log_costs_nothing() {
+    let mut found = 0;
+    for seed in seeds(2) {
+        let (sound, mut random) = (Data::written(seed, End::Stopped), Random(seed));
+        let truth = sound.served();
+        let mut files = sound.files("");
+        files.retain(|path, bytes| !bytes.is_empty() && path.extension().is_none_or(|end| end != "log"));
+        for (path, bytes) in files.iter().chain(&files) {
+            let (mut data, bit) = (sound.copy(), random.below(bytes.len() * 8));
+            data.flip(path, bit);
+            let repaired = data.repair(&Repair::default(), None, None);
+            check(&data, &truth, &repaired, &format!("seed {seed}, bit {bit} of {}", path.display()));
+            found += usize::from(!repaired.text.is_empty());
+        }
+    }
+    assert!(found > 30, "{found}");
+}
+
+#[test]
+fn the_transactions_that_lose_records_are_named() {
+    let sound = Data::written(5, End::Stopped);
+    let (truth, mut named) = (sound.served(), 0);
+    for (path, bytes, header) in sound.batches().into_iter().filter(|(.., it)| !it.is_control()) {
+        let mut data = sound.copy();
+        data.flip(&path, bytes.end * 8 - 1);
+        let text = data.repair(&give_up(), None, None).text;
+        let name = sound.producers.iter().position(|(it, _)| it.id == header.producer_id).map(|at| NAMES[at]);
+        let name = name.filter(|_| truth.committed.iter().any(|it| it.header == header));
+        let lines: Vec<&str> = text.lines().filter(|line| line.starts_with("incomplete: ")).collect();
+        let is_right = |name| matches!(lines[..], [line] if line.contains(&format!("of {name:?} at")) && line.contains("has lost"));
+        assert!(name.map_or(lines.is_empty(), is_right), "{header:?}\n{text}");
+        named += lines.len();
+    }
+    assert!(named > 3, "{named}");
+}

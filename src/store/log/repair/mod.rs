@@ -1,0 +1,201 @@
+//! Repairs the files of a log that no broker has open.
+//!
+//! [`plan`] only reads. It walks the log (`survey.rs`, `pieces.rs`) and fills each hole (`fill.rs`) from the damaged bytes
+//! themselves, from a backup (`source.rs`), or with a gap and the markers that were lost in it (`outcomes.rs`).
+//! [`LogPlan::apply`] then replaces whole segments (`rewrite.rs`) and brings the other files in line (`derived.rs`).
+//!
+//! Each step is atomic, and the files that tell of lost markers change only after the last segment. A new plan after a
+//! crash therefore finishes the job. No broker may start in between.
+
+mod derived;
+mod files;
+mod fill;
+mod outcomes;
+mod pieces;
+mod rewrite;
+mod source;
+mod survey;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::segment::{LogDir, path_text};
+use super::{LogFacts, RecoveryPoint};
+use crate::engine::log::segments::{FileKind, file_name};
+use crate::engine::{Offset, Outcome, TopicId};
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+use rewrite::Edits;
+
+/// What the broker tells an operator about a damaged partition.
+pub const REPAIR_ADVICE: &str = "to mend a damaged partition, stop the broker and run `oncelog repair`";
+
+/// What `meta.db`, the journal and the operator say about a log.
+pub struct LogState<'a> {
+    pub topic: TopicId,
+    pub facts: LogFacts<'a>,
+    /// Whether the log was ever part of a transaction.
+    pub is_transactional: bool,
+    /// The stored decisions whose markers may be missing here.
+    pub decided: Vec<Decided>,
+    /// The producers whose open transactions include this log.
+    pub ongoing: BTreeSet<i64>,
+    /// The outcomes that the operator has named for transactions that nothing else tells of, by their first offset.
+    /// `None` says that the transaction did not end among the lost offsets.
+    pub chosen: BTreeMap<Offset, Option<Outcome>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Decided {
+    pub producer_id: i64,
+    /// The transaction's records are below this offset.
+    pub sealed_end: Offset,
+    pub outcome: Outcome,
+}
+
+/// What happens to one damaged place.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mend {
+    /// The segment's file and the position in it.
+    pub place: (PathBuf, u64),
+    pub offsets: Range<Offset>,
+    pub kind: MendKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MendKind {
+    /// The batch is put right from its own bytes and those around it.
+    InPlace,
+    FromBackup,
+    /// Nobody has the batches. The text says why a backup does not help.
+    Lost(Option<&'static str>),
+    /// The log is truncated here, because nothing from here on is known to have been flushed.
+    Truncated,
+}
+
+/// A transaction that was not aborted and has lost records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Incomplete {
+    pub producer_id: i64,
+    /// The first offset that is known to belong to it.
+    pub offset: Offset,
+    /// `None` if it is still open.
+    pub outcome: Option<Outcome>,
+    /// Whether the lost records are known to include its own.
+    pub is_certain: bool,
+}
+
+/// Whether offsets may be given up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Losses {
+    Refuse,
+    Accept,
+}
+
+/// The repair of one log.
+#[derive(Default)]
+pub struct LogPlan {
+    pub mends: Vec<Mend>,
+    /// The markers that are written among lost offsets: offset, producer id and outcome.
+    pub markers: Vec<(Offset, i64, Outcome)>,
+    pub incomplete: Vec<Incomplete>,
+    /// The transactions whose outcome the operator must name, by producer id and first offset.
+    pub unknown: Vec<(i64, Offset)>,
+    /// Why the log cannot be repaired at all.
+    pub obstacle: Option<String>,
+    edits: Edits,
+    /// The offset after the last batch that the repaired log is sure to have.
+    end: Offset,
+    /// Compaction may have removed batches below this offset.
+    gaps_end: Offset,
+}
+
+/// Plans the repair of the log in `dir`. `backup` is the directory of the same topic and partition in a backup.
+pub fn plan(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    state: &LogState<'_>,
+    backup: Option<(&Arc<dyn Disk>, &Path)>,
+) -> Result<LogPlan, StoreError> {
+    let location = |disk: &Arc<dyn Disk>, dir: &Path| LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
+    let files = files::Files::read(location(disk, dir), &state.facts)?;
+    let source = backup.map(|(disk, dir)| files.source(location(disk, dir))).transpose()?;
+    fill::plan(&files, state, source)
+}
+
+impl LogPlan {
+    /// The plan for a log that cannot be repaired.
+    #[must_use]
+    pub fn refused(why: String) -> Self {
+        Self { obstacle: Some(why), ..Self::default() }
+    }
+
+    /// Whether the plan gives up any offsets.
+    #[must_use]
+    pub fn has_losses(&self) -> bool {
+        self.mends.iter().any(|mend| matches!(mend.kind, MendKind::Lost(_) | MendKind::Truncated))
+    }
+
+    /// Whether [`apply`](Self::apply) leaves a sound log.
+    #[must_use]
+    pub fn is_complete(&self, losses: Losses) -> bool {
+        self.obstacle.is_none() && self.unknown.is_empty() && (losses == Losses::Accept || !self.has_losses())
+    }
+
+    /// Whether [`apply_lossless`](Self::apply_lossless) changes anything.
+    #[must_use]
+    pub fn has_lossless_part(&self) -> bool {
+        self.obstacle.is_none() && self.edits.has_lossless()
+    }
+
+    /// Carries out a complete plan, and removes the indexes and snapshots among `damaged`. The journal must be retired,
+    /// because it refers to positions in segments. Returns the recovery point that fits the repaired log.
+    pub fn apply(
+        &self,
+        (disk, dir): (&Arc<dyn Disk>, &Path),
+        state: &LogState<'_>,
+        backup: Option<(&Arc<dyn Disk>, &Path)>,
+        damaged: &[PathBuf],
+    ) -> Result<Option<RecoveryPoint>, StoreError> {
+        let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
+        derived::prepare_dir(&location, state.topic)?;
+        self.edits.write(&location, backup, Losses::Accept)?;
+        derived::rebuild(&location, &state.facts, (self.end, self.gaps_end), damaged)
+    }
+
+    /// Puts back only what becomes again byte for byte what it was. Every other file stays valid then.
+    pub fn apply_lossless(
+        &self,
+        (disk, dir): (&Arc<dyn Disk>, &Path),
+        state: &LogState<'_>,
+        backup: Option<(&Arc<dyn Disk>, &Path)>,
+    ) -> Result<(), StoreError> {
+        let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
+        derived::prepare_dir(&location, state.topic)?;
+        self.edits.write(&location, backup, Losses::Refuse)
+    }
+}
+
+/// Creates the directory of a log if it is missing, and extends the segment at each base offset with zeros to its
+/// length. The journal can then be replayed into the log, and what stays zero is ordinary damage.
+pub fn make_room(disk: &Arc<dyn Disk>, dir: &Path, lengths: &BTreeMap<Offset, u64>) -> Result<(), StoreError> {
+    rewrite::extend(&LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() }, lengths)
+}
+
+/// Whether the segment at each base offset exists and has at least its length.
+pub fn has_room(disk: &dyn Disk, dir: &Path, lengths: &BTreeMap<Offset, u64>) -> Result<bool, StoreError> {
+    for (base, length) in lengths {
+        let path = dir.join(file_name(*base, FileKind::Log));
+        match disk.size(&path) {
+            Ok(size) if size >= *length => {}
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(StoreError::from_read(&path_text(&path), &error));
+            }
+            Ok(_) | Err(_) => return Ok(false),
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,307 @@
+//! Works out which markers were among lost batches, and which transactions have lost records.
+//!
+//! Without its marker, a transaction would stay open or end as its producer's next one does. So each transaction that
+//! is open before lost offsets needs either proof that it continued, or a marker there with its true outcome.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::{Incomplete, LogState};
+use crate::engine::batch::{Header, add_sequence};
+use crate::engine::partition::{Aborted, OpenTransaction};
+use crate::engine::{Offset, Outcome, Producer};
+
+/// What a log's other files say about its transactions.
+#[derive(Default)]
+pub(super) struct Evidence {
+    /// The entries of the transaction indexes, by producer id and the offset of the marker.
+    pub(super) aborted: BTreeMap<(i64, Offset), Aborted>,
+    /// Every abort below this offset has its entry.
+    pub(super) listed_end: Offset,
+    /// The open transactions in each valid snapshot, by producer id.
+    pub(super) snapshots: BTreeMap<Offset, BTreeMap<i64, OpenTransaction>>,
+}
+
+/// The batches of one producer's transaction that no lost offsets separate.
+struct Stretch {
+    producer: Producer,
+    first: Offset,
+    last: Offset,
+    /// The number of losses before the last batch, and before the producer's next batch if there is one.
+    losses: (usize, Option<usize>),
+    state: Records,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Records {
+    Complete,
+    MayLackSome,
+    LackSome,
+    /// All are gone, and only a snapshot tells of the transaction.
+    LackAll,
+}
+
+/// A producer's last batch or marker.
+#[derive(Clone, Copy)]
+struct Writer {
+    epoch: i16,
+    next_sequence: i32,
+    /// The number of losses before it.
+    losses: usize,
+}
+
+/// A marker that must be written at one of these offsets.
+struct Wanted {
+    producer: Producer,
+    outcome: Outcome,
+    offsets: Range<Offset>,
+}
+
+pub(super) struct Outcomes<'a> {
+    evidence: &'a Evidence,
+    state: &'a LogState<'a>,
+    /// The lost offsets that may have had markers, in order.
+    losses: Vec<Range<Offset>>,
+    writers: BTreeMap<i64, Writer>,
+    open: BTreeMap<i64, Vec<Stretch>>,
+    /// The snapshots below this offset have been compared with `open`.
+    snapshots_from: Offset,
+    wanted: Vec<Wanted>,
+    settled: Settled,
+}
+
+#[derive(Default)]
+pub(super) struct Settled {
+    pub(super) markers: BTreeMap<Offset, (Producer, Outcome)>,
+    pub(super) incomplete: Vec<Incomplete>,
+    /// The transactions whose outcome nothing tells, by producer id and first offset.
+    pub(super) unknown: Vec<(i64, Offset)>,
+    /// The producers for whose markers the lost offsets have no room, so what is known contradicts itself.
+    pub(super) unplaced: Vec<i64>,
+}
+
+impl<'a> Outcomes<'a> {
+    pub(super) fn new(evidence: &'a Evidence, state: &'a LogState<'a>) -> Self {
+        let (losses, writers, open, wanted) = (Vec::new(), BTreeMap::new(), BTreeMap::new(), Vec::new());
+        Self { evidence, state, losses, writers, open, snapshots_from: 0, wanted, settled: Settled::default() }
+    }
+
+    pub(super) fn open_producers(&self) -> Vec<Producer> {
+        self.open.values().filter_map(|stretches| Some(stretches.last()?.producer)).collect()
+    }
+
+    /// Whether this is the next batch of a known producer.
+    pub(super) fn is_next(&self, header: &Header) -> bool {
+        let writer = self.writers.get(&header.producer_id);
+        writer.is_some_and(|it| (it.epoch, it.next_sequence) == (header.producer_epoch, header.base_sequence))
+    }
+
+    /// Takes the log's next batch.
+    pub(super) fn batch(&mut self, header: &Header, outcome: Option<Outcome>) {
+        self.take(header, outcome, Records::Complete);
+    }
+
+    /// Takes the header of a batch whose records are lost.
+    pub(super) fn emptied(&mut self, header: &Header) {
+        self.take(header, None, Records::LackSome);
+    }
+
+    /// Takes lost offsets that may have had anything. The range is empty for a batch that was no marker.
+    pub(super) fn lose(&mut self, offsets: Range<Offset>) {
+        self.losses.push(offsets.clone());
+        self.pass_snapshots(offsets.end);
+    }
+
+    fn take(&mut self, header: &Header, outcome: Option<Outcome>, state: Records) {
+        let Some(producer) = header.producer() else { return };
+        self.pass_snapshots(header.base_offset);
+        let (losses, before) = (self.losses.len(), self.writers.get(&producer.id).copied());
+        let follows_loss = before.map_or(0, |before| before.losses) < losses;
+        let mut writer = Writer { epoch: producer.epoch, next_sequence: 0, losses };
+        if header.is_control() {
+            writer.next_sequence = before.filter(|it| it.epoch == producer.epoch).map_or(0, |it| it.next_sequence);
+            if follows_loss && outcome == Some(Outcome::Commit) && !self.open.contains_key(&producer.id) {
+                self.report(producer.id, header.base_offset, outcome, Records::MayLackSome);
+            }
+            outcome.into_iter().for_each(|outcome| self.close(producer.id, Some((header.base_offset, outcome))));
+        } else {
+            writer.next_sequence = add_sequence(header.last_sequence(), 1);
+            let is_first = header.base_sequence == 0 && before.is_none_or(|it| it.epoch != producer.epoch);
+            let is_next = self.is_next(header);
+            let doubt = if follows_loss && !is_first && !is_next { Records::MayLackSome } else { Records::Complete };
+            if header.is_transactional() && header.count > 0 {
+                self.extend(header, producer, state.max(doubt), is_next);
+            }
+        }
+        self.writers.insert(producer.id, writer);
+    }
+
+    fn extend(&mut self, header: &Header, producer: Producer, state: Records, is_next: bool) {
+        let (losses, last) = (self.losses.len(), header.last_offset());
+        let stretches = self.open.entry(producer.id).or_default();
+        match stretches.last_mut() {
+            Some(stretch) if stretch.losses.0 == losses => {
+                (stretch.last, stretch.state) = (last, stretch.state.min(Records::LackSome).max(state));
+            }
+            earlier => {
+                if let Some(earlier) = earlier {
+                    earlier.losses.1 = Some(losses);
+                    earlier.state = earlier.state.max(if is_next { Records::Complete } else { Records::MayLackSome });
+                }
+                stretches.push(Stretch { producer, first: header.base_offset, last, losses: (losses, None), state });
+            }
+        }
+    }
+
+    /// Adds the transactions that are open in a snapshot and began among lost or deleted offsets. Startup will load them.
+    fn pass_snapshots(&mut self, offset: Offset) {
+        if offset < self.snapshots_from {
+            return;
+        }
+        let evidence = self.evidence;
+        let passed = evidence.snapshots.range(self.snapshots_from..=offset);
+        for OpenTransaction { producer, first_offset: first, .. } in passed.flat_map(|(_, open)| open.values()) {
+            let losses = (self.losses.partition_point(|loss| loss.end <= *first), None);
+            let is_lost = self.losses.get(losses.0).is_some_and(|loss| loss.contains(first));
+            if !is_lost && *first >= self.state.facts.log_start {
+                continue;
+            }
+            let stretches = self.open.entry(producer.id).or_default();
+            if stretches.last().is_none_or(|earlier| earlier.last < *first) {
+                stretches
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|earlier| earlier.losses.1 = Some(losses.0.saturating_add(1)));
+                stretches.push(Stretch {
+                    producer: *producer,
+                    first: *first,
+                    last: *first,
+                    losses,
+                    state: Records::LackAll,
+                });
+            }
+        }
+        self.snapshots_from = offset.saturating_add(1);
+    }
+
+    /// Settles the producer's stretches, from the last one back. `marker` is the surviving marker that follows them.
+    fn close(&mut self, producer_id: i64, marker: Option<(Offset, Outcome)>) {
+        let stretches = self.open.remove(&producer_id).unwrap_or_default();
+        let mut outcome = marker.map(|(_, outcome)| outcome);
+        let mut ended_by = marker.map_or(Offset::MAX, |(offset, _)| offset.saturating_add(1));
+        let mut later: Option<&Stretch> = None;
+        let mut lacking: Option<(Offset, Option<Outcome>, Records)> = None;
+        for stretch in stretches.iter().rev() {
+            if let Some(later) = later.filter(|later| later.producer.epoch > stretch.producer.epoch) {
+                ended_by = later.first;
+            }
+            let (losses, markers) =
+                (stretch.losses.0..stretch.losses.1.unwrap_or(self.losses.len()), self.wanted.len());
+            let mut state = stretch.state;
+            if !losses.is_empty() {
+                outcome = self.settle(stretch, losses, outcome, ended_by);
+                state = if later.is_none() { state.max(Records::MayLackSome) } else { state };
+            }
+            let is_same = |(_, of, _): &mut (_, Option<Outcome>, _)| *of == outcome && markers == self.wanted.len();
+            let state = lacking.take_if(is_same).map_or(state, |(_, _, later)| later.max(state));
+            if let Some((first, outcome, state)) = lacking.replace((stretch.first, outcome, state)) {
+                self.report(producer_id, first, outcome, state);
+            }
+            later = Some(stretch);
+        }
+        lacking.into_iter().for_each(|(first, outcome, state)| self.report(producer_id, first, outcome, state));
+    }
+
+    fn report(&mut self, producer_id: i64, offset: Offset, outcome: Option<Outcome>, state: Records) {
+        let is_deleted = state == Records::LackAll && offset < self.state.facts.log_start;
+        if state != Records::Complete && !is_deleted && outcome != Some(Outcome::Abort) {
+            let is_certain = state != Records::MayLackSome;
+            self.settled.incomplete.push(Incomplete { producer_id, offset, outcome, is_certain });
+        }
+    }
+
+    /// Returns the outcome of a stretch that the `losses` with these numbers follow, and asks for a marker if it needs
+    /// one. Without a marker it would end as `otherwise` says. It is known to have ended below `ended_by`.
+    fn settle(
+        &mut self,
+        stretch: &Stretch,
+        losses: Range<usize>,
+        otherwise: Option<Outcome>,
+        mut ended_by: Offset,
+    ) -> Option<Outcome> {
+        let (id, last, evidence) = (stretch.producer.id, stretch.last, self.evidence);
+        let mut aborts = evidence.aborted.range((id, last)..=(id, Offset::MAX)).map(|(_, entry)| entry);
+        let next_abort = aborts.next();
+        if next_abort.is_some_and(|entry| entry.first_offset <= last) {
+            return Some(Outcome::Abort);
+        }
+        let mut open_until = last.saturating_add(1);
+        for (at, open) in evidence.snapshots.range(open_until..) {
+            match open.get(&id).is_some_and(|open| open.first_offset <= last) {
+                true => open_until = *at,
+                false => ended_by = ended_by.min(*at),
+            }
+        }
+        ended_by = ended_by.min(next_abort.map_or(Offset::MAX, |entry| entry.first_offset));
+        let losses = self.losses.get(losses).unwrap_or_default();
+        let mut losses = losses.iter().filter(|loss| !loss.is_empty());
+        let Some(Range { start: first_lost, end }) = losses.next().cloned() else { return otherwise };
+        let lost_end = losses.next_back().map_or(end, |last| last.end);
+        let offsets = open_until.max(first_lost)..ended_by.min(lost_end);
+        if offsets.is_empty() {
+            return otherwise;
+        }
+        let otherwise =
+            next_abort.filter(|entry| entry.last_offset < lost_end).map_or(otherwise, |_| Some(Outcome::Abort));
+        let decided = self.state.decided.iter().filter(|it| it.producer_id == id && it.sealed_end > last);
+        let decided = decided.min_by_key(|it| it.sealed_end).filter(|it| it.sealed_end <= first_lost);
+        let outcome = match (decided, otherwise) {
+            // Startup writes this marker.
+            (Some(decided), None) => return Some(decided.outcome),
+            (Some(decided), Some(_)) => decided.outcome,
+            (None, _) if ended_by <= evidence.listed_end => Outcome::Commit,
+            (None, Some(Outcome::Commit)) if lost_end <= evidence.listed_end => Outcome::Commit,
+            // No record depends on the outcome, but the transaction must not stay open.
+            (None, None) if stretch.state == Records::LackAll && !self.state.ongoing.contains(&id) => Outcome::Abort,
+            (None, _) if stretch.state == Records::LackAll => return otherwise,
+            (None, _) => match self.state.chosen.get(&stretch.first) {
+                Some(Some(outcome)) => *outcome,
+                Some(None) => return otherwise,
+                None => {
+                    self.settled.unknown.push((id, stretch.first));
+                    return Some(Outcome::Abort);
+                }
+            },
+        };
+        if otherwise != Some(outcome) {
+            self.wanted.push(Wanted { producer: stretch.producer, outcome, offsets });
+        }
+        Some(outcome)
+    }
+
+    /// Gives each marker a lost offset. Those of the transaction indexes get their own, and the others the earliest that
+    /// is free, which no consumer can tell from the true one.
+    pub(super) fn finish(mut self) -> Settled {
+        for id in self.open.keys().copied().collect::<Vec<_>>() {
+            self.close(id, None);
+        }
+        let Self { evidence, losses, writers, mut wanted, mut settled, .. } = self;
+        let is_lost = |offset: &Offset| {
+            losses.get(losses.partition_point(|loss| loss.end <= *offset)).is_some_and(|loss| loss.contains(offset))
+        };
+        for (id, offset) in evidence.aborted.keys().filter(|(_, offset)| is_lost(offset)) {
+            let producer = Producer { id: *id, epoch: writers.get(id).map_or(0, |writer| writer.epoch) };
+            settled.markers.insert(*offset, (producer, Outcome::Abort));
+        }
+        wanted.sort_by_key(|wanted| wanted.offsets.end);
+        for Wanted { producer, outcome, offsets } in wanted {
+            let within = |loss: &Range<Offset>| loss.start.max(offsets.start)..loss.end.min(offsets.end);
+            match losses.iter().flat_map(within).find(|offset| !settled.markers.contains_key(offset)) {
+                Some(offset) => settled.markers.extend([(offset, (producer, outcome))]),
+                None => settled.unplaced.push(producer.id),
+            }
+        }
+        settled.incomplete.sort_by_key(|incomplete| incomplete.offset);
+        settled
+    }
+}

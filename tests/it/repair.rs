@@ -1,0 +1,277 @@
+//! Runs `oncelog backup`, `restore` and `repair` on damaged directories, and a broker on the result.
+
+#![expect(clippy::disallowed_methods, reason = "the tests damage files")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use oncelog::store::faults::{DiskFaults, FaultyDisk, Operation};
+use oncelog::store::names::{partition_file, root_file};
+
+use crate::backup::{refused, said, text, well};
+use crate::broker::TestBroker;
+use crate::process::child::{eventually, page};
+use crate::process::copies::copy_dir;
+use crate::process::librdkafka;
+use crate::raw::batch::Batch;
+use crate::raw::data::Isolation;
+use crate::raw::http::request;
+use crate::retention::names;
+use crate::verify::state;
+
+type Records = Vec<(i64, String)>;
+
+/// Fills the topic `t` with committed, aborted and plain batches of two records, and waits for compaction if it is on.
+fn fill(broker: &TestBroker, policy: &str) {
+    let mut client = broker.connect();
+    let configs = [("internal.segment.bytes", "500"), ("cleanup.policy", policy), ("min.cleanable.dirty.ratio", "0")];
+    assert_eq!(client.create_topic_with("t", 1, &configs), 0);
+    let owner = client.owner("pay");
+    let keyed = |mut batch: Batch, value: String, round: i32| {
+        let record = |key: String| (Some(key.clone().into_bytes()), Some(format!("{value}-{key}").into_bytes()));
+        batch.records = vec![record("same".to_owned()), record(format!("{}", round % 7))];
+        batch
+    };
+    for round in 0..12 {
+        assert_eq!(client.add_partitions("pay", owner, &[("t", 0)]), [0]);
+        let batch = keyed(Batch::transactional(owner, 2 * round, 2), format!("txn{round}"), round);
+        assert_eq!(client.produce("t", 0, Some("pay"), &batch).code, 0);
+        if round % 2 == 0 {
+            assert_eq!(client.produce("t", 0, None, &keyed(Batch::plain(2), format!("plain{round}"), 0)).code, 0);
+        }
+        client.end_txn_surely("pay", owner, round % 3 != 1);
+    }
+    if policy == "compact" {
+        let (path, active) = (broker.config().data_dir.join("t-0/compaction-checkpoint"), logs(broker).pop().unwrap());
+        let active: i64 = active.file_stem().unwrap().to_str().unwrap().parse().unwrap();
+        let is_clean = |text: String| text.lines().nth(1).unwrap().split(' ').nth(1) == Some(&active.to_string());
+        eventually("all sealed segments are compacted", || {
+            (fs::read_to_string(&path).is_ok_and(is_clean) && names(broker, "t-0", ".swap").is_empty()).then_some(())
+        });
+    }
+}
+
+fn filled(policy: &str) -> TestBroker {
+    let broker = TestBroker::with(|config| config.topics.compaction_check_interval_ms = 5);
+    fill(&broker, policy);
+    broker
+}
+
+fn logs(broker: &TestBroker) -> Vec<PathBuf> {
+    names(broker, "t-0", ".log").iter().map(|name| broker.config().data_dir.join("t-0").join(name)).collect()
+}
+
+fn committed(broker: &TestBroker) -> Records {
+    broker.connect().read_from(("t", 0), 0, Isolation::ReadCommitted)
+}
+
+/// Makes a backup that shares no file with the broker.
+fn back_up(broker: &TestBroker, name: &str) -> PathBuf {
+    let [linked, apart] = ["linked", name].map(|name| broker.dir().path().join(name));
+    well(&["backup", text(&linked), "--admin", &broker.admin().to_string()]);
+    copy_dir(&linked, &apart);
+    fs::remove_dir_all(linked).unwrap();
+    apart
+}
+
+fn flip(path: &Path, bit: usize) {
+    let mut bytes = fs::read(path).unwrap();
+    bytes[bit / 8] ^= 1 << (bit % 8);
+    fs::File::options()
+        .write(true)
+        .open(path)
+        .and_then(|mut file| std::io::Write::write_all(&mut file, &bytes))
+        .unwrap();
+}
+
+fn bits(path: &Path) -> usize {
+    usize::try_from(fs::metadata(path).unwrap().len()).unwrap() * 8
+}
+
+/// Parses the offsets of the lines that begin with `lost`.
+fn lost(plan: &str) -> Vec<i64> {
+    let range = |line: &str| {
+        let words = line.split_once(": offset").unwrap().1.split([' ', ';']);
+        let numbers: Vec<i64> = words.filter_map(|word| word.parse().ok()).collect();
+        numbers[0]..=numbers[numbers.len() - 1]
+    };
+    plan.lines().filter(|line| line.starts_with("lost: ")).flat_map(range).collect()
+}
+
+/// `REPAIR_SEEDS` sets the number of seeds for a long run.
+#[test]
+fn after_any_flipped_bit_both_kinds_of_repair_end_with_a_ready_broker() {
+    for seed in 0..std::env::var("REPAIR_SEEDS").map_or(12, |count| count.parse::<usize>().unwrap()) {
+        let random = |salt: u8| usize::try_from(crc32c::crc32c(format!("{salt}{seed}{salt}").as_bytes())).unwrap() / 7;
+        let (when, gives_up) = (["stopped", "killed", "running"][seed % 3], seed % 2 == 0);
+        let mut broker = filled(["delete", "compact"][seed / 6 % 2]);
+        let (backup, truth, files) = (back_up(&broker, "backup"), committed(&broker), logs(&broker));
+        let path = &files[random(1) % files.len()];
+        let bit = random(2) % bits(path);
+        println!("seed {seed}: bit {bit} of {}, {when}", path.display());
+        match when {
+            "stopped" => broker.stop(),
+            "killed" => broker.crash(),
+            _ => {}
+        }
+        flip(path, bit);
+        if when == "running" {
+            broker.stop();
+        }
+        let data = text(&broker.config().data_dir).to_owned();
+        let plan = match gives_up {
+            true => well(&["repair", &data, "--give-up"]),
+            false => well(&["repair", &data, "--from", text(&backup)]),
+        };
+        let lost = lost(&plan);
+        assert!(lost.len() <= if gives_up { 2 } else { 0 }, "{plan}");
+        assert!(well(&["verify", &data]).ends_with("all sound\n"), "{plan}");
+        broker.start_again(|_| {});
+        let left: Records = truth.into_iter().filter(|(offset, _)| !lost.contains(offset)).collect();
+        assert_eq!(committed(&broker), left, "{plan}");
+        assert!(page(&broker.admin().to_string(), "/readyz").is_some(), "{plan}");
+        let mut next = Batch::plain(1);
+        next.records[0].0 = Some(b"key".to_vec());
+        assert_eq!(broker.connect().produce("t", 0, None, &next).base_offset, 48, "{plan}");
+    }
+}
+
+#[test]
+fn the_broker_leads_to_the_command_and_librdkafka_reads_across_its_gaps() {
+    let mut broker = filled("delete");
+    let (truth, files, data) = (committed(&broker), logs(&broker), broker.config().data_dir.clone());
+    refused(&["repair", text(&data), "--give-up"], "is in use by");
+    broker.stop();
+    fs::remove_file(&files[1]).unwrap();
+    fs::remove_file(files.last().unwrap()).unwrap();
+    flip(&files[0], 70 * 8);
+    broker.start_again(|_| {});
+    assert_ne!(broker.connect().produce("t", 0, None, &Batch::plain(1)).code, 0);
+    let readiness = std::io::read_to_string(request(broker.admin(), "GET /readyz", &[], "").body).unwrap();
+    assert!(readiness.contains("oncelog repair"), "{readiness}");
+    broker.stop();
+    assert!(said(&["verify", text(&data)]).stderr.contains("oncelog repair"));
+
+    let before = state(&data.join("t-0"));
+    let shown = well(&["repair", text(&data), "--give-up", "--dry-run"]);
+    let unflagged = said(&["repair", text(&data)]);
+    assert!(unflagged.code == Some(1) && unflagged.stderr.contains("--from BACKUP"), "{unflagged:?}");
+    assert_eq!(state(&data.join("t-0")), before);
+    let plan = well(&["repair", text(&data), "--give-up"]);
+    assert_eq!(lost(&plan), lost(&shown));
+    assert!(plan.contains("the committed transaction of \"pay\" at offset 0 has lost records"), "{plan}");
+    assert!(well(&["repair", text(&data)]).contains("nothing is damaged"));
+
+    fs::write(data.join("repair.unfinished"), "t-0\n").unwrap();
+    refused(&["--data-dir", text(&data), "--set", "admin.bind=127.0.0.1:0"], "was interrupted");
+    well(&["repair", text(&data)]);
+    broker.start_again(|_| {});
+    let left = truth.into_iter().filter(|(offset, _)| !lost(&plan).contains(offset)).map(|(_, value)| value);
+    let mut left: Vec<String> = left.collect();
+    let read =
+        |broker: &TestBroker| librdkafka::read(&broker.address().to_string(), "t", 1, "read_committed").remove(0);
+    assert_eq!(read(&broker), left, "{plan}");
+    assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(1).values("next", 1)).base_offset, 48);
+    left.push("next-0".to_owned());
+    assert_eq!(read(&broker), left);
+}
+
+#[test]
+fn a_backup_of_another_broker_or_topic_is_not_used() {
+    let (mut broker, other) = (filled("delete"), filled("delete"));
+    let (foreign, earlier) = (back_up(&other, "backup"), back_up(&broker, "backup"));
+    assert_eq!(broker.connect().delete_topic("t"), 0);
+    fill(&broker, "delete");
+    broker.stop();
+    fs::remove_file(&logs(&broker)[1]).unwrap();
+    let data = text(&broker.config().data_dir);
+    refused(&["repair", data, "--from", text(&foreign)], "is a backup of the broker with cluster id");
+    let said = said(&["repair", data, "--from", text(&earlier)]);
+    assert!(said.code == Some(1) && said.stdout.contains("the backup has no such log"), "{said:?}");
+    refused(&["repair", text(&earlier), "--give-up"], "is a backup");
+}
+
+#[test]
+fn a_damaged_source_fails_the_backup_and_a_damaged_backup_replaces_nothing() {
+    let (mut broker, mut sound) = (filled("delete"), filled("delete"));
+    sound.stop();
+    let (files, admin, target) = (logs(&broker), broker.admin().to_string(), broker.dir().path().join("backup"));
+    let (first, last, data) = (&files[0], files.last().unwrap(), sound.config().data_dir.clone());
+    // A record of a linked segment, a base offset, a leader epoch, and the very last batch.
+    for (path, bit, offsets) in [
+        (first, 75 * 8, "offsets 0 to 1"),
+        (first, 7 * 8 + 3, "offsets 0 to 1"),
+        (first, 12 * 8 + 6, "at offset 0"),
+        (last, bits(last) - 30, "the offsets from 47 on"),
+    ] {
+        flip(path, bit);
+        let name = format!("t-0/{} at byte", path.file_name().unwrap().display());
+        for expected in [name.as_str(), offsets, "--even-damaged"] {
+            refused(&["backup", text(&target), "--admin", &admin], expected);
+        }
+        assert!(!target.exists() && !target.with_extension("partial").exists());
+        well(&["backup", text(&target), "--admin", &admin, "--even-damaged"]);
+        let before = state(&data);
+        refused(&["restore", text(&target), text(&data), "--replace"], "so nothing was removed");
+        assert_eq!(state(&data), before);
+        let empty = broker.dir().path().join("empty");
+        assert!(said(&["restore", text(&target), text(&empty)]).stderr.contains(&name));
+        well(&["repair", text(&empty), "--give-up"]);
+        [&target, &empty].into_iter().for_each(|dir| fs::remove_dir_all(dir).unwrap());
+        flip(path, bit);
+    }
+    // A copy must not give a damaged list of aborted transactions a new checksum.
+    broker.stop();
+    broker.start_again(|_| {});
+    flip(&broker.config().data_dir.join("t-0").join(&names(&broker, "t-0", ".txnindex")[0]), 17 * 8);
+    refused(&["backup", text(&target), "--admin", &broker.admin().to_string()], ".txnindex");
+}
+
+#[test]
+fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
+    let faults = DiskFaults::default();
+    faults.start_recording();
+    let watch = |parts: &mut oncelog::server::Dependencies| {
+        let faults = faults.clone();
+        parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)));
+    };
+    let eager = |config: &mut oncelog::config::Config| {
+        (config.topics.compaction_check_interval_ms, config.storage.reserve_bytes) = (5, 4096);
+    };
+    let mut broker = TestBroker::on(eager, watch);
+    fill(&broker, "compact");
+    let (backup, truth, data) = (back_up(&broker, "backup"), committed(&broker), broker.config().data_dir.clone());
+    for step in ["killed", "stopped", "torn", "repaired"] {
+        if step == "stopped" {
+            broker.stop()
+        } else {
+            broker.crash()
+        }
+        let (mut files, mut torn) = (logs(&broker), fs::File::options());
+        if step == "torn" {
+            std::io::Write::write_all(&mut torn.append(true).open(files.pop().unwrap()).unwrap(), &[0; 9]).unwrap();
+            broker.start_again(watch);
+            broker.stop();
+        } else if step == "repaired" {
+            flip(&files[0], 16 * 8);
+            well(&["repair", text(&data)]);
+        }
+        well(&["restore", text(&backup), text(&data), "--replace"]);
+        broker.start_again(watch);
+        assert_eq!(committed(&broker), truth, "{step}");
+    }
+    let created = faults.recorded().into_iter().filter(|(operation, _)| *operation == Operation::Create);
+    let created: Vec<PathBuf> = created.map(|(_, path)| path).filter(|path| path != Path::new("t-0")).collect();
+    for path in &created {
+        let known = if path.starts_with("t-0") { partition_file } else { root_file };
+        assert!(
+            known(path.file_name().unwrap().to_str().unwrap()).is_some(),
+            "store/names.rs lacks {}",
+            path.display()
+        );
+    }
+    for end in [".log.cleaned", ".swap", ".torn", "compaction-checkpoint.tmp"] {
+        assert!(created.iter().any(|path| text(path).ends_with(end)), "no {end} was written");
+    }
+}
