@@ -114,7 +114,7 @@ fn run() -> Result<(), Failure> {
         Command::Restore(args) => {
             let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;
             let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
-            print(backup::restore(&args.backup, &data_dir, old, &verify::damage_in))
+            print(backup::restore(&args.backup, &data_dir, old, args.even_damaged, &verify::damage_in))
         }
         Command::Topic(args) => print(args.run()),
         Command::Group(args) => print(args.run()),

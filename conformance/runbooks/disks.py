@@ -131,7 +131,7 @@ def offline(stage: Stage) -> None:
     stage.clears()
     decay()
     stage.becomes("fires again", lambda state: state == "firing")
-    stage.follow(cases=["You have no backup of the damaged batches", "In every case"])
+    stage.follow(cases=["You have no backup", "In every case"])
     stage.becomes("clears again", lambda state: state != "firing")
 
 

@@ -56,8 +56,9 @@ impl<'a> PartitionCopy<'a> {
             self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
-        if !segments.contains(&first) || !segments.contains(&active) {
-            return Err(format!("{}: a segment is not there any more", self.files.dir));
+        // Verifying the copy names any other segment that is missing.
+        if self.files.end.is_none() && !segments.contains(&active) {
+            return Err(format!("{}/{} is not there any more", self.files.dir, file_name(active, FileKind::Log)));
         }
         self.copy_txn_indexes(&segments)?;
         for base in segments {

@@ -9,6 +9,7 @@ use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::Disk;
+use crate::store::log::is_partition;
 use crate::store::names::{LOCK, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 
@@ -36,8 +37,14 @@ pub enum OldData {
 }
 
 /// Copies the backup to `data_dir` and returns a summary to print. The directory must be empty unless `old` allows its
-/// data to be replaced.
-pub fn restore(backup: &Path, data_dir: &Path, old: OldData, find_damage: FindDamage<'_>) -> Result<String, String> {
+/// data to be replaced. With `even_damaged`, a partition's file need not match its checksum.
+pub fn restore(
+    backup: &Path,
+    data_dir: &Path,
+    old: OldData,
+    even_damaged: bool,
+    find_damage: FindDamage<'_>,
+) -> Result<String, String> {
     let interrupted = interruptible()?;
     let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
     let manifest = Manifest::read(&from, backup)?;
@@ -57,7 +64,7 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData, find_damage: FindDa
         }
         OldData::Replace => {
             return Err(format!(
-                "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory, and run \
+                "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory with --even-damaged, and run \
                  `oncelog repair` there"
             ));
         }
@@ -81,7 +88,10 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData, find_damage: FindDa
         if [META, META_WAL].contains(&file.path.as_str()) {
             create_as_private(&backup.join(&file.path), &data_dir.join(&file.path))?;
         }
-        restore_file(&from, &to, file, owner, &stop)?;
+        // `oncelog repair` can mend a partition's file, but only in a restored directory.
+        let is_excused = even_damaged && file.path.contains('/');
+        let file = BackupFile { crc32c: file.crc32c.filter(|_| !is_excused), ..file.clone() };
+        restore_file(&from, &to, &file, owner, &stop)?;
     }
     sync(&to, &manifest.files)?;
     to.remove(Path::new(UNFINISHED_FILE)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
@@ -136,17 +146,20 @@ fn restore_file(
     }
     let copied = copy(from, to, path, path, None, check_active)?;
     if file.crc32c.is_some_and(|crc| copied.crc32c != Some(crc)) {
-        return Err(format!("{} is not what was saved: its checksum differs", file.path));
+        let advice = if file.path.contains('/') { "; --even-damaged restores it all the same" } else { "" };
+        return Err(format!("{} is not what was saved: its checksum differs{advice}", file.path));
     }
     set_owner(to, path, owner).map_err(failed)
 }
 
-/// Gives what root has created in the data directory and in these partitions to the owner of `meta.db`.
-pub fn give_to_owner<'a>(data_dir: &Path, partitions: impl Iterator<Item = &'a Path>) -> Result<(), String> {
+/// Gives what root has created in the data directory and its partitions to the owner of `meta.db`.
+pub fn give_to_owner(data_dir: &Path) -> Result<(), String> {
     let failed =
         |error: io::Error| format!("the files cannot be given to the owner of {}: {error}", data_dir.display());
     let (disk, root) = (OsDisk::existing(data_dir).map_err(failed)?, Path::new(""));
     let owner = disk.owner(Path::new(META)).map_err(failed)?;
+    let names = disk.list(root).map_err(failed)?;
+    let partitions = names.iter().filter(|name| is_partition(name)).map(Path::new);
     for dir in partitions.filter(|dir| data_dir.join(dir).is_dir()).chain([root]) {
         let known = if dir == root { root_file } else { partition_file };
         let files = disk.list(dir).map_err(failed)?.into_iter().filter(|name| known(name).is_some());

@@ -23,6 +23,7 @@ pub struct Backup {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub struct Restore {
     /// The directory that `oncelog backup` created
     #[arg(value_name = "BACKUP")]
@@ -33,4 +34,7 @@ pub struct Restore {
     /// Delete a stopped broker's data in DATA_DIR after the backup is verified; other files are kept
     #[arg(long)]
     pub replace: bool,
+    /// Restore a partition's files even if they have changed since the backup, so that they can be repaired
+    #[arg(long, conflicts_with = "replace")]
+    pub even_damaged: bool,
 }

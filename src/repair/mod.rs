@@ -19,6 +19,7 @@ use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal;
+use crate::store::log::free_journal_names;
 use crate::store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
 use crate::store::names::{META, REPAIR_UNFINISHED};
 use crate::store::os_disk::OsDisk;
@@ -47,6 +48,10 @@ pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), Verif
     let clock = Clock::system();
     let view = Arc::new(Overlay::new(OsDisk::read_only(root)?)) as Arc<dyn Disk>;
     let found = read_meta(root, &*view, &clock)?;
+    if !flags.dry_run {
+        // Replaying the journal would move these directories away from under the plan.
+        free_journal_names(&OsDisk::existing(root).map_err(|error| in_use(root, &error))?)?;
+    }
     let backup = flags.from.as_deref().map(|backup| open_backup(backup, &found, &clock)).transpose()?;
     let plan = Plan::make(&view, &found, backup.as_ref().map(|(disk, _)| disk), flags, &clock).map_err(unreadable)?;
     // Unlike other commands, this one must not report success when its reader has gone.
@@ -55,13 +60,16 @@ pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), Verif
         printed.map_err(|error| VerifyError::Failed(format!("the report cannot be written: {error}")))
     };
     print(&report::plan(&plan))?;
-    if !flags.dry_run && plan.changes_anything() {
+    if !flags.dry_run {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk::existing(root).map_err(|error| in_use(root, &error))?);
         let store = LazyMeta { disk: Arc::clone(&disk), root, clock: &clock, opened: None };
-        let applied = apply::apply(&disk, &plan, store);
-        give_to_owner(root, plan.dirs()).map_err(VerifyError::Failed)?;
+        let applied = if plan.changes_anything() { apply::apply(&disk, &plan, store) } else { Ok(()) };
+        // Replay writes to sound partitions too, and an earlier run may have been killed before this step.
+        give_to_owner(root).map_err(VerifyError::Failed)?;
         applied.map_err(|error| VerifyError::Failed(format!("{error}; remove the cause and run the repair again")))?;
-        check_result(root, &plan, &clock)?;
+        if plan.changes_anything() {
+            check_result(root, &plan, &clock)?;
+        }
     }
     print(&report::verdict(&plan, root, flags).map_err(VerifyError::Failed)?)
 }

@@ -108,10 +108,6 @@ impl<'a> Plan<'a> {
             || !self.interrupted.is_empty()
     }
 
-    pub(super) fn dirs(&self) -> impl Iterator<Item = &Path> {
-        self.logs.iter().map(|log| log.dir.as_path())
-    }
-
     /// Returns the damage that the logs with a complete plan have in `view`.
     pub(super) fn remaining(
         &self,

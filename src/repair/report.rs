@@ -45,7 +45,10 @@ fn mend_line(plan: &Plan<'_>, log: &DamagedLog<'_>, Mend { place: (path, byte), 
     match kind {
         MendKind::InPlace if offsets.is_empty() => format!("put right: {place}: no offsets are missing"),
         MendKind::InPlace => format!("put right: {place}: {named}, from what is left of the batch"),
-        MendKind::FromBackup => format!("put back: {place}: {named}, from the backup"),
+        MendKind::FromBackup if log.plan.is_complete(plan.losses) => {
+            format!("put back: {place}: {named}, from the backup")
+        }
+        MendKind::FromBackup => format!("can be put back: {place}: {named}, from the backup"),
         MendKind::Lost(why) => {
             let lacks = (plan.backup.is_some() && log.backup_dir.is_none()).then_some("the backup has no such log");
             format!("lost: {place}: {named}{}", why.or(lacks).map(|why| format!("; {why}")).unwrap_or_default())
@@ -102,7 +105,7 @@ pub(super) fn verdict(plan: &Plan<'_>, root: &Path, flags: &Repair) -> Result<St
     }
     let advice = match (left.iter().any(|log| log.plan.has_losses()) && !flags.give_up, &flags.from) {
         (true, None) => "add --from BACKUP to put the lost offsets back, or --give-up to go on without them",
-        (true, Some(_)) => "try another backup, or add --give-up to go on without the lost offsets",
+        (true, Some(_)) => "try another backup, or keep --from and add --give-up to go on without the lost offsets",
         (false, _) => "see the lines above",
     };
     Err(format!("{done}, and damage remains: {advice}"))

@@ -275,3 +275,95 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         assert!(created.iter().any(|path| text(path).ends_with(end)), "no {end} was written");
     }
 }
+
+fn is_ready(broker: &TestBroker) -> bool {
+    page(&broker.admin().to_string(), "/readyz").is_some()
+}
+
+#[test]
+fn a_clean_shutdown_of_a_damaged_log_does_not_free_its_last_offsets() {
+    let mut broker = TestBroker::with(|config| config.storage.journal_bytes = 0);
+    assert_eq!(broker.connect().create_topic("t", 1), 0);
+    for end in [TestBroker::stop, TestBroker::crash] {
+        assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(3)).code, 0);
+        end(&mut broker);
+        if fs::metadata(&logs(&broker)[0]).unwrap().len() > Batch::plain(3).bytes().len() as u64 {
+            [20, 120].into_iter().for_each(|back| flip(&logs(&broker)[0], bits(&logs(&broker)[0]) - back));
+        }
+        broker.start_again(|_| {});
+    }
+    assert_ne!(broker.connect().produce("t", 0, None, &Batch::plain(1)).code, 0);
+    broker.stop();
+    let data = text(&broker.config().data_dir).to_owned();
+    refused(&["repair", &data], "damage remains");
+    well(&["repair", &data, "--give-up"]);
+    broker.start_again(|_| {});
+    assert!(broker.connect().produce("t", 0, None, &Batch::plain(1)).base_offset >= 6);
+}
+
+#[test]
+fn a_lost_directory_is_given_up_or_put_back_in_part_in_one_run() {
+    for uses_backup in [false, true] {
+        let mut broker = filled("delete");
+        let restart = |broker: &mut TestBroker| {
+            broker.stop();
+            broker.start_again(|_| {});
+            assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(1)).code, 0);
+        };
+        restart(&mut broker);
+        let (backup, saved) = (back_up(&broker, "backup"), committed(&broker));
+        restart(&mut broker);
+        broker.stop();
+        let data = broker.config().data_dir.clone();
+        fs::remove_dir_all(data.join("t-0")).unwrap();
+        let from = ["--from", text(&backup)];
+        well(&[&["repair", text(&data), "--give-up"], &from[..if uses_backup { 2 } else { 0 }]].concat());
+        broker.start_again(|_| {});
+        assert_eq!(committed(&broker), if uses_backup { saved } else { Vec::new() });
+        assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(1)).base_offset, 50);
+        assert!(is_ready(&broker));
+    }
+}
+
+#[test]
+fn a_topic_named_journal_of_an_earlier_release_is_repaired() {
+    let mut broker = TestBroker::with(|config| config.storage.journal_bytes = 0);
+    assert_eq!(broker.connect().create_topic("journal", 1), 0);
+    (0..4).for_each(|_| assert_eq!(broker.connect().produce("journal", 0, None, &Batch::plain(1)).code, 0));
+    broker.crash();
+    let data = broker.config().data_dir.clone();
+    fs::rename(data.join("journal+topic-0"), data.join("journal-0")).unwrap();
+    flip(&data.join(format!("journal-0/{:020}.log", 0)), 70 * 8);
+    assert_eq!(lost(&well(&["repair", text(&data), "--give-up"])), [0]);
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().read_all("journal", 0, Isolation::ReadCommitted).len(), 3);
+}
+
+#[test]
+fn a_backup_that_was_damaged_later_can_be_restored_and_repaired() {
+    let mut broker = filled("delete");
+    let (backup, last) = (back_up(&broker, "backup"), logs(&broker).pop().unwrap());
+    let truth = committed(&broker);
+    broker.stop();
+    // The active segment is copied, so the manifest has its checksum.
+    flip(&backup.join("t-0").join(last.file_name().unwrap()), 70 * 8);
+    let data = broker.config().data_dir.clone();
+    fs::remove_dir_all(&data).unwrap();
+    refused(&["restore", text(&backup), text(&data)], "--even-damaged");
+    let restored = said(&["restore", text(&backup), text(&data), "--even-damaged"]);
+    assert!(restored.code == Some(0) && restored.stderr.contains("oncelog repair"), "{restored:?}");
+    let lost = lost(&well(&["repair", text(&data), "--give-up"]));
+    broker.start_again(|_| {});
+    assert_eq!(committed(&broker), truth.into_iter().filter(|(offset, _)| !lost.contains(offset)).collect::<Records>());
+}
+
+#[test]
+fn a_backup_names_a_segment_that_has_vanished_and_can_be_kept_without_it() {
+    for at_end in [false, true] {
+        let broker = filled("delete");
+        let (files, target, admin) = (logs(&broker), broker.dir().path().join("backup"), broker.admin().to_string());
+        fs::remove_file(&files[if at_end { files.len() - 1 } else { 0 }]).unwrap();
+        refused(&["backup", text(&target), "--admin", &admin], "--even-damaged");
+        assert_eq!(said(&["backup", text(&target), "--admin", &admin, "--even-damaged"]).code, Some(0));
+    }
+}

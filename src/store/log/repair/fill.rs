@@ -178,8 +178,9 @@ impl Planner<'_> {
         let snapshots = self.files.evidence.snapshots.keys().copied();
         let known = snapshots.fold(self.files.reached, Offset::max).max(start);
         let is_at_point = facts.point.is_some_and(|point| {
-            let ends_there = (point.active_base, point.synced_pos) == (hole.segment, hole.bytes.end);
-            point.synced_offset == known && (facts.clean || ends_there)
+            // A clean shutdown stores no point for a damaged log, so bytes beyond the point outweigh it.
+            let (hole_end, point_end) = ((hole.segment, hole.bytes.end), (point.active_base, point.synced_pos));
+            point.synced_offset == known && (hole_end == point_end || facts.clean && hole_end < point_end)
         });
         let is_whole = hole.bytes.is_empty() && known == start;
         if is_at_point || is_whole { known } else { known.saturating_add(UNKNOWN_END_OFFSETS) }
@@ -252,7 +253,7 @@ impl Planner<'_> {
     /// Fills the hole from the backup, and gives up the rest.
     fn take_backup(&mut self, hole: &Hole, is_log_end: bool) -> Result<(), StoreError> {
         let Some(mut source) = self.source.take() else { return self.lose(hole, hole.offsets.clone(), None) };
-        let mut rest = hole.offsets.clone();
+        let (mut rest, hole) = (hole.offsets.clone(), &mut hole.clone());
         if let Some(why) = source.objection(&self.files.layout, hole)? {
             self.lose(hole, rest.clone(), Some(why))?;
             rest.start = rest.end;
@@ -262,7 +263,11 @@ impl Planner<'_> {
         {
             rest.start = match offer {
                 Offer::Lacks(offsets, why) => self.lose(hole, offsets.clone(), Some(why)).map(|()| offsets.end)?,
-                Offer::Batch(batch) => self.put_back(hole, &source, &batch, rest.start)?,
+                Offer::Batch(batch) => {
+                    // A gap after this batch must not have a lower leader epoch.
+                    hole.before = Some(batch.header);
+                    self.put_back(hole, &source, &batch, rest.start)?
+                }
             };
         }
         if is_log_end || hole.offsets.start < source.layout.gaps_end {

@@ -85,10 +85,11 @@ impl Layout {
         self.epochs.at(offset).filter(|_| offset < self.epochs_end).map(|(epoch, _)| epoch)
     }
 
-    /// The leader epoch for a batch that is put in a hole.
+    /// The leader epoch for a batch that is put in a hole. A broker refuses a log whose last epoch it has never had.
     pub(super) fn epoch_in(&self, hole: &Hole, offset: Offset) -> i32 {
         let filed = self.filed_epoch(offset).filter(|epoch| self.fits(hole, *epoch));
-        filed.or(hole.before.or(hole.after).map(|header| header.leader_epoch)).unwrap_or(0)
+        let earliest = || self.starts.ranges().first().map_or(self.starts.current(), |range| range.first);
+        filed.or(hole.before.or(hole.after).map(|header| header.leader_epoch)).unwrap_or_else(earliest)
     }
 
     /// Whether a batch in the hole can have this leader epoch.
