@@ -272,7 +272,11 @@ fn a_page_that_another_program_has_loaded_is_verified_within_a_minute() {
     let size = fill(&mut broker.connect(), 3);
     segment(&broker.config().data_dir).write_all_at(&[0xff], size as u64 + 200_000).unwrap();
     clock.advance(60_000);
-    eventually("the damage is noticed", || (fetch(&mut broker.connect(), 0, ALL).records.len() == size).then_some(()));
+    eventually("the damage is noticed", || {
+        // A response that is under way at that moment ends with its connection.
+        let response = broker.connect().try_call(12, &request(0, ALL)).ok()?;
+        (Fetched::of(&response).records.len() == size).then_some(())
+    });
 }
 
 #[test]

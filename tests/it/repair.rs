@@ -295,7 +295,7 @@ fn a_clean_shutdown_of_a_damaged_log_does_not_free_its_last_offsets() {
     assert_ne!(broker.connect().produce("t", 0, None, &Batch::plain(1)).code, 0);
     broker.stop();
     let data = text(&broker.config().data_dir).to_owned();
-    refused(&["repair", &data], "damage remains");
+    assert!(said(&["repair", &data]).stderr.contains("damage remains"));
     well(&["repair", &data, "--give-up"]);
     broker.start_again(|_| {});
     assert!(broker.connect().produce("t", 0, None, &Batch::plain(1)).base_offset >= 6);

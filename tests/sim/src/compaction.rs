@@ -20,7 +20,9 @@ use crate::runtime::harness::flushes::is_journal_full;
 use crate::runtime::harness::{Db, Harness, invariants};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
+use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::error::is_failed_read;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
@@ -175,7 +177,8 @@ impl World<'_> {
         match scrub.step(200) {
             Ok(Some(_)) => self.scrub = Some((reader, scrub)),
             Ok(None) => self.totals.scrubs += 1,
-            Err(error) => assert!(self.harness.disk.power().is_off(), "the scrub reports {error}"),
+            Err(StoreError::Damaged(why)) if !is_failed_read(&why) => panic!("the scrub reports {why}"),
+            Err(error) => assert!(!matches!(error, StoreError::Broken(_)), "the scrub reports {error}"),
         }
     }
 

@@ -107,7 +107,9 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         None => handled.await,
     };
     assert!(!matches!(reply, Reply::Close(_)), "{reply:?}");
-    (next_offset(&ctx, topic).await == 1, socket.looks.load(Ordering::Relaxed) > 0)
+    let is_stored = next_offset(&ctx, topic).await == 1;
+    bench.running.stop().await.unwrap();
+    (is_stored, socket.looks.load(Ordering::Relaxed) > 0)
 }
 
 /// Returns whether a batch that waited was stored. The coordinator's thread can be so quick that there is no wait.
