@@ -78,7 +78,7 @@ pub(crate) fn check(input: &[u8]) {
             memory_bytes: 1 << 20,
             mode: ReadMode::Block,
         };
-        // Below the recovery point, checksums are left to consumers.
+        // Below the recovery point, reads rely on neighboring headers, and damage in several places can make those agree.
         let is_checked = intact(".log") || how.point.is_none();
         match reader.read(&wish) {
             Ok(ReadOutcome::Bytes { bytes, .. }) if is_checked => {

@@ -137,7 +137,8 @@ fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
         end(&mut server, [State::Stopped, State::Killed][dice.below(2)]);
     }
     let mut rows = vec![format!("{:12} {worst:?}", if kind.is_empty() { "other" } else { kind })];
-    if kind == ".log" || (worst == Outcome::Error && place.contains('/')) {
+    // A repair does not take a log for its topic's if `partition.metadata` says otherwise.
+    if kind == ".log" || (worst == Outcome::Error && place.contains('/') && kind != ".metadata") {
         let how = [&["--from", "sound"][..], &["--give-up"]][dice.below(2)];
         *story += &format!(", repair {}", how[0]);
         command(program, &server, &[&["repair", "data"], how].concat());

@@ -201,7 +201,7 @@ impl Ledger {
         let mut missing: BTreeSet<_> = log.committed.keys().copied().collect();
         missing.retain(|offset| topic == "plain" || latest.values().any(|latest| latest == offset));
         let undecided = || self.open[1].iter().filter(|written| written.0 == part);
-        let (mut client, mut from) = (Client::try_connect(address).ok(), 0);
+        let (mut client, mut from, mut retries) = (Client::try_connect(address).ok(), 0, 0..100);
         loop {
             let request = fetch_request(topic, index, from, Isolation::ReadCommitted);
             let fetched =
@@ -224,6 +224,10 @@ impl Ledger {
                 missing.remove(&offset);
             }
             let Some(last) = fetched.batches().last().map(|batch| batch.last_offset) else {
+                // A Fetch that overlaps a swap of compaction gets no records.
+                if from < fetched.last_stable && retries.next().is_some() {
+                    continue;
+                }
                 missing.retain(|offset| undecided().next().is_none_or(|first| *offset < first.1));
                 return (missing, true);
             };
