@@ -1,6 +1,6 @@
 // Transactions: who holds readers back, and ending it.
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { textOf } from '../stage/clients.mjs';
 import { Broker, clients, scene, within } from '../stage/stage.mjs';
@@ -76,6 +76,8 @@ scene('a transaction that no coordinator knows is ended by the start that finds 
   await own.clients.begin('forgotten', 'orphans', ['lost']);
   await own.stop('SIGKILL');
   for (const { name, bytes } of earlier) writeFileSync(join(own.data, name), bytes);
+  // Only a power cut can take commits back. After a kill, the broker would refuse to start.
+  rmSync(join(own.data, 'this-boot'));
   await tab.open('transactions', await own.start());
   await tab.says('.head', 'No reader is held back.');
   await tab.open('topics/orphans?record=0.2');
