@@ -8,8 +8,8 @@ use std::sync::Arc;
 use crate::cli::Repair;
 use crate::clock::Clock;
 use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::epochs::topic_id_text;
-use crate::engine::{Offset, Outcome, PartitionId, TopicId};
+use crate::engine::log::epochs::is_nearly;
+use crate::engine::{Offset, Outcome, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::journal::needed_lengths;
@@ -128,11 +128,6 @@ impl<'a> Plan<'a> {
 fn only_damage(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| finding.kind == FindingKind::Damage);
     findings
-}
-
-/// Topic ids are random, so one that differs from ours in a single character is ours with damage.
-fn is_nearly(found: TopicId, ours: TopicId) -> bool {
-    topic_id_text(found).bytes().zip(topic_id_text(ours).bytes()).filter(|(found, ours)| found != ours).count() <= 1
 }
 
 fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &PartitionRow, flags: &Repair) -> LogState<'a> {

@@ -121,6 +121,12 @@ pub fn read_topic_id(text: &str) -> Option<TopicId> {
     (topic_id_text(topic) == text).then_some(topic)
 }
 
+/// Topic ids are random, so one that differs from ours in a single character is ours with damage.
+#[must_use]
+pub fn is_nearly(found: TopicId, ours: TopicId) -> bool {
+    topic_id_text(found).bytes().zip(topic_id_text(ours).bytes()).filter(|(found, ours)| found != ours).count() <= 1
+}
+
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// A topic id as Kafka's tools print it: 22 characters of URL-safe base64 without padding.

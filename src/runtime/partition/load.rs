@@ -13,7 +13,7 @@ use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::epochs::topic_id_text;
+use crate::engine::log::epochs::{is_nearly, topic_id_text};
 use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::{Aborted, Partition};
@@ -368,6 +368,9 @@ fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
         }
         // An interrupted creation leaves no batches, and `Log::create` refuses to overwrite any.
         (DirOwner::Absent | DirOwner::Unknown, None) => Ok(false),
+        (DirOwner::Topic(topic), None) if is_nearly(topic, ours) => {
+            damaged(format!("the topic id in its partition.metadata must be {}", topic_id_text(ours)))
+        }
         (DirOwner::Topic(topic), None) => delete_dir_of(&*source.disk, dir, topic).map(|_| false),
     }
 }

@@ -266,3 +266,18 @@ fn a_deleted_partition_is_removed_before_its_directory_is_reused() {
     partitions.finish_drops(Path::new("t-0"));
     assert!(!harness.has("t-0"));
 }
+
+#[test]
+fn a_flipped_bit_in_the_topic_id_does_not_delete_the_log() {
+    for at in [21, 26, 33, 41] {
+        let mut harness = Harness::new(HarnessOptions { journal_bytes: 0, ..HarnessOptions::default() });
+        let part = harness.topic("t", 1)[0];
+        harness.plain("kept", part).unwrap();
+        let (disk, log) = (harness.disk.killed(), Path::new("t-0/00000000000000000000.log"));
+        let written = disk.content(log).unwrap();
+        disk.damage(Path::new("t-0/partition.metadata"), |bytes| bytes[at] ^= 1).unwrap();
+        harness.restart(disk, usize::MAX);
+        assert_eq!(harness.plain("next", part), Err(Refusal::KafkaStorageError), "byte {at}");
+        assert_eq!(harness.disk.content(log).unwrap(), written, "byte {at}");
+    }
+}
