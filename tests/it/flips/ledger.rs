@@ -218,9 +218,13 @@ impl Ledger {
             };
             log.assert_unchanged(&fetched);
             for (offset, value) in fetched.shown(Isolation::ReadCommitted) {
-                let written = log.committed.get(&offset).map(|(_, value)| value);
-                let written = written.or(undecided().find(|written| written.1 == offset).map(|written| &written.3));
+                let unanswered = undecided().find(|written| written.1 == offset);
+                let written = log.committed.get(&offset).map(|(_, value)| value).or(unanswered.map(|it| &it.3));
                 assert_eq!(Some(&value), written, "offset {offset} of {topic}-{index}");
+                // A commit can take effect without an answer, and compaction then removes what it has replaced.
+                if let Some((_, _, key, _)) = unanswered.filter(|_| topic != "plain") {
+                    missing.retain(|earlier| log.committed[earlier].0 != *key);
+                }
                 missing.remove(&offset);
             }
             let Some(last) = fetched.batches().last().map(|batch| batch.last_offset) else {
