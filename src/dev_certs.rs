@@ -36,7 +36,6 @@ const CERTIFICATES: [&str; 3] = ["ca.crt", "server.crt", "client.crt"];
 type CertResult<T> = Result<T, Box<dyn Error>>;
 
 /// The names by which clients reach this broker: `tls.dev_hosts`, what it advertises, and the machine's.
-#[must_use]
 pub fn hosts(config: &Config) -> Vec<String> {
     let advertised = config.listeners.iter().map(|(_, listener)| listener.advertised.host.clone());
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();

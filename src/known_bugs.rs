@@ -83,7 +83,6 @@ pub const OF_FAILURES: [(Bug, &str); 3] = [
 
 /// Whether the bug is enabled, which it never is outside the simulator.
 #[cfg(not(simulator))]
-#[must_use]
 pub const fn is_in(_bug: Bug) -> bool {
     false
 }
@@ -99,7 +98,6 @@ mod switch {
     }
 
     /// Whether the bug is enabled on this thread.
-    #[must_use]
     pub fn is_in(bug: Bug) -> bool {
         IN.with(|which| which.get() == Some(bug))
     }

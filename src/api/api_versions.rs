@@ -29,7 +29,6 @@ const FEATURES_FROM_0_SINCE: i16 = 4;
 const KEEPS_OLD_TOPIC_IDS: &str = "kgo";
 
 /// Returns what a client with this software name is offered. Only topic ids depend on the name (V-123).
-#[must_use]
 pub fn offer(config: &Config, software: &str) -> Offer {
     let topic_ids = match config.topics.offer_ids {
         OfferIds::Auto => software != KEEPS_OLD_TOPIC_IDS,

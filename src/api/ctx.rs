@@ -37,13 +37,11 @@ pub struct Call {
 }
 
 impl Call {
-    #[must_use]
     pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
         let Incoming { api, version, client_id, body, .. } = request;
         Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None, checked: RightsCache::default() }
     }
 
-    #[must_use]
     pub fn traced(self, trace: Arc<dyn Trace>) -> Self {
         Self { trace: Some(trace), ..self }
     }
@@ -91,7 +89,6 @@ impl Call {
         M::decode(&mut self.body.clone(), version).map_err(undecodable)
     }
 
-    #[must_use]
     pub fn encode<M: Encodable>(&self, message: &M) -> Reply {
         let mut body = BytesMut::new();
         match message.encode(&mut body, self.version) {
@@ -101,7 +98,6 @@ impl Call {
     }
 
     /// Returns the error code for a refusal in this API and version, without counting it.
-    #[must_use]
     pub fn code(&self, refusal: Refusal) -> i16 {
         codes::code_for(self.api, self.version, refusal)
     }
@@ -113,7 +109,6 @@ pub(super) fn undecodable(error: impl std::fmt::Display) -> Reply {
 
 impl Ctx {
     /// Returns the host and port to advertise to a client of this listener.
-    #[must_use]
     pub fn address_for(&self, listener: &ListenerName) -> (&str, u16) {
         let entry = self.advertised.iter().find(|(name, ..)| name == listener).or(self.advertised.first());
         entry.map_or(("localhost", 9092), |(_, host, port)| (host, *port))

@@ -56,7 +56,6 @@ pub const TRANSACTIONAL: &[Api] = &[
 /// The APIs whose responses a fault can drop.
 pub const LOSABLE: &[Api] = &[Api::Produce, Api::EndTxn];
 
-#[must_use]
 pub fn can_inject_error(api: Api) -> bool {
     can_be_refused(api)
 }

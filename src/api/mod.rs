@@ -89,13 +89,11 @@ pub struct Handlers {
 }
 
 impl Handlers {
-    #[must_use]
     pub fn new(ctx: Arc<Ctx>) -> Self {
         Self { ctx, traces: None }
     }
 
     /// Reports requests to `traces`.
-    #[must_use]
     pub fn traced(self, traces: Option<Arc<dyn Traces>>) -> Self {
         Self { traces, ..self }
     }

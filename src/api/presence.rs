@@ -54,7 +54,6 @@ impl Presence {
     }
 
     /// Whether the client is known to have left. That is final, so no request overtakes one that was dropped.
-    #[must_use]
     pub fn is_gone(&self) -> bool {
         self.is_gone.load(Ordering::Relaxed)
     }
@@ -65,7 +64,6 @@ impl Presence {
     }
 
     /// The number of aborts that are known to be older than the request that was read last.
-    #[must_use]
     pub fn aborts_before(&self) -> u64 {
         self.aborts_before.load(Ordering::Relaxed)
     }

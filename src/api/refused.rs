@@ -27,7 +27,6 @@ type ErrorResponse = Result<Option<Reply>, Reply>;
 type BuildResponse = fn(&Ctx, &Call, i16) -> ErrorResponse;
 
 /// Whether [`refused`] supports this API.
-#[must_use]
 pub(super) fn can_be_refused(api: Api) -> bool {
     builder(api).is_some()
 }

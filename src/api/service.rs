@@ -54,7 +54,6 @@ pub struct ConnectionState {
 
 impl Peer {
     /// Returns the principal, which is `User:ANONYMOUS` without SASL or a client certificate (S-801).
-    #[must_use]
     pub const fn principal(&self) -> &Principal {
         &self.principal
     }

@@ -5,7 +5,6 @@ use std::io;
 use rustls::{AlertDescription, CertificateError, Error};
 
 /// Explains an error if TLS caused it. With TLS 1.3 the refusal of a client certificate shows only at the first read.
-#[must_use]
 pub fn on_error(error: &io::Error) -> Option<String> {
     use AlertDescription::{BadCertificate, CertificateExpired, CertificateRequired, DecryptError, UnknownCA};
     use CertificateError::{BadSignature, NotValidForName, NotValidForNameContext, UnknownIssuer};
@@ -30,7 +29,6 @@ pub fn on_error(error: &io::Error) -> Option<String> {
 }
 
 /// Explains why a handshake failed.
-#[must_use]
 pub fn on_handshake(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::InvalidInput {
         return format!("no certificate can name this host: {error}");

@@ -45,7 +45,6 @@ pub enum Step {
 }
 
 impl Exchange {
-    #[must_use]
     pub const fn new(mechanism: Mechanism) -> Self {
         Self(State::First(mechanism))
     }
@@ -53,7 +52,6 @@ impl Exchange {
 
 impl AuthError {
     /// Returns the error message for the client, in Kafka's wording. It never reveals whether a user exists (S-806).
-    #[must_use]
     pub fn for_client(&self, mechanism: Mechanism) -> String {
         match self {
             Self::AuthorizationId => {

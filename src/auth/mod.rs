@@ -56,12 +56,10 @@ impl AuthError {
 }
 
 /// Compares in a time that does not depend on where the two differ, or on whether their lengths do.
-#[must_use]
 pub fn same_secret(a: &[u8], b: &[u8]) -> bool {
     sha256(a).ct_eq(&sha256(b)).into()
 }
 
-#[must_use]
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     let mut digest = [0; 32];
     digest.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref());
@@ -72,7 +70,6 @@ pub fn sha256(bytes: &[u8]) -> [u8; 32] {
 ///
 /// # Panics
 /// Panics if the kernel provides no random numbers, because no secret would be safe.
-#[must_use]
 pub fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).expect("the kernel provides random numbers");
@@ -80,7 +77,6 @@ pub fn random<const N: usize>() -> [u8; N] {
 }
 
 /// Returns the address under which a sender's share of resources is counted. One IPv6 host can use its whole /64.
-#[must_use]
 pub fn origin(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),

@@ -30,7 +30,6 @@ pub fn parse(message: &[u8]) -> Result<Bearer<'_>, AuthError> {
 }
 
 /// Builds the client's message.
-#[must_use]
 pub fn message(token: &str) -> Vec<u8> {
     format!("n,,\x01auth=Bearer {token}\x01\x01").into_bytes()
 }

@@ -11,7 +11,6 @@ use crate::engine::access::{Access, ScramCredential, ScramMechanism};
 pub struct Passwords(());
 
 impl Passwords {
-    #[must_use]
     pub const fn new() -> Self {
         Self(())
     }

@@ -19,7 +19,6 @@ pub fn parse(message: &[u8]) -> Result<(&str, &str), AuthError> {
 }
 
 /// Builds the client's message.
-#[must_use]
 pub fn message(user: &str, password: &str) -> Vec<u8> {
     format!("\0{user}\0{password}").into_bytes()
 }

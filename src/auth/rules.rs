@@ -30,7 +30,6 @@ impl MappingRules {
     }
 
     /// The user name; `None` if no rule matches or the name would be empty.
-    #[must_use]
     pub fn apply(&self, subject: &str) -> Option<String> {
         let name = self.0.iter().find_map(|rule| match rule {
             Rule::Default => Some(subject.to_owned()),

@@ -44,13 +44,11 @@ fn new_nonce() -> String {
     base36(&random::<SALT_BYTES>())
 }
 
-#[must_use]
 pub fn new_salt() -> Vec<u8> {
     new_nonce().into_bytes()
 }
 
 /// Computes `SaltedPassword`, which AlterUserScramCredentials carries. This takes milliseconds.
-#[must_use]
 pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], iterations: u32) -> Vec<u8> {
     let mut salted = vec![0; mechanism.key_bytes()];
     let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
@@ -59,7 +57,6 @@ pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], 
 }
 
 /// Derives the stored credential from a salted password.
-#[must_use]
 pub fn credential_from_salted(
     mechanism: ScramMechanism,
     salted: &[u8],
@@ -71,14 +68,12 @@ pub fn credential_from_salted(
 }
 
 /// Derives the stored credential from a password and a new salt. This takes milliseconds.
-#[must_use]
 pub fn credential(mechanism: ScramMechanism, password: &[u8], iterations: u32) -> ScramCredential {
     let salt = new_salt();
     credential_from_salted(mechanism, &salted_password(mechanism, password, &salt, iterations), &salt, iterations)
 }
 
 /// Returns whether the credential was derived from this password. This takes milliseconds.
-#[must_use]
 pub fn matches(mechanism: ScramMechanism, stored: &ScramCredential, password: &[u8]) -> bool {
     let salted = salted_password(mechanism, password, &stored.salt, stored.iterations);
     same_secret(&hash(mechanism, &sign(mechanism, &salted, "Client Key")), &stored.stored_key)
@@ -202,7 +197,6 @@ pub struct Server {
 
 impl Server {
     /// Returns the server's state and the challenge to send.
-    #[must_use]
     pub fn new(mechanism: ScramMechanism, first: ClientFirst<'_>, stored: &ScramCredential) -> (Self, Vec<u8>) {
         let nonce = format!("{}{}", first.nonce, new_nonce());
         let challenge = format!("r={nonce},s={},i={}", STANDARD.encode(&stored.salt), stored.iterations);
@@ -241,7 +235,6 @@ pub struct Client {
 }
 
 impl Client {
-    #[must_use]
     pub fn new(mechanism: ScramMechanism, user: &str, password: &str) -> Self {
         Self::with_nonce(mechanism, user, password, new_nonce())
     }
@@ -251,7 +244,6 @@ impl Client {
         Self { mechanism, password: password.to_owned(), nonce, bare, server_signature: None }
     }
 
-    #[must_use]
     pub fn first(&self) -> Vec<u8> {
         format!("n,,{}", self.bare).into_bytes()
     }

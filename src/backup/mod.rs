@@ -176,7 +176,6 @@ fn record_ends(begun: &BackupStart, held: &BackupLease, disk: &dyn Disk) -> Resu
 }
 
 /// Whether `oncelog backup` made this directory.
-#[must_use]
 pub fn is_backup(dir: &Path) -> bool {
     dir.join(manifest::NAME).exists()
 }

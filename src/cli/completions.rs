@@ -11,7 +11,6 @@ pub struct Completions {
 }
 
 impl Completions {
-    #[must_use]
     pub fn script(&self) -> Vec<u8> {
         let mut script = Vec::new();
         generate(self.shell, &mut super::grammar(), "oncelog", &mut script);

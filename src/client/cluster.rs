@@ -25,7 +25,6 @@ pub struct PartitionName {
 }
 
 impl PartitionName {
-    #[must_use]
     pub fn new(topic: &str, index: i32) -> Self {
         Self { topic: Arc::from(topic), index }
     }

@@ -44,13 +44,11 @@ pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, 
     Err(unreachable(last))
 }
 
-#[must_use]
 pub fn explain_resolve_error(error: &io::Error) -> String {
     let late = error.kind() == io::ErrorKind::TimedOut;
     if late { "the name is not resolved in time" } else { "the name cannot be resolved here" }.to_owned()
 }
 
-#[must_use]
 pub fn explain_connect_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
         "nothing answers".to_owned()

@@ -47,13 +47,11 @@ impl ClientError {
     }
 
     /// Returns the name and number of the Kafka error, if the broker sent one.
-    #[must_use]
     pub fn name(&self) -> Option<String> {
         self.code().map(name)
     }
 
     /// Returns the Kafka error code, if the broker sent one.
-    #[must_use]
     pub fn code(&self) -> Option<i16> {
         match self {
             Self::Refused { code, .. } | Self::RefusedWithMessage { code, .. } => Some(*code),

@@ -42,14 +42,12 @@ pub struct Membership {
 }
 
 impl Membership {
-    #[must_use]
     pub fn generation_and_id(&self) -> (i32, &str) {
         (self.generation, self.id.as_str())
     }
 }
 
 /// Returns whether an error from a join, heartbeat or commit means that the member must join again.
-#[must_use]
 pub fn must_rejoin(failure: &ClientError) -> bool {
     matches!(failure.code(), Some(ILLEGAL_GENERATION | UNKNOWN_MEMBER_ID | REBALANCE_IN_PROGRESS))
 }

@@ -1,7 +1,6 @@
 //! Maps record keys to partitions.
 
 /// The partition that the Java client's default partitioner chooses for `key`.
-#[must_use]
 pub fn partition_for(key: &[u8], partitions: i32) -> i32 {
     (murmur2(key).cast_signed() & i32::MAX) % partitions.max(1)
 }

@@ -35,7 +35,6 @@ pub struct Producer {
 
 impl Producer {
     /// Creates a producer without idempotence: a batch that is sent twice may be stored twice.
-    #[must_use]
     pub fn plain(cluster: Cluster) -> Self {
         Self {
             cluster,
@@ -101,7 +100,6 @@ impl Producer {
     }
 
     /// Returns the producer epoch, or -1 for a plain producer.
-    #[must_use]
     pub fn epoch(&self) -> i16 {
         self.identity.1
     }

@@ -28,21 +28,18 @@ struct Manual {
 
 impl Clock {
     /// Returns the system clocks. Monotonic time starts at 0 with this call, so call it once and clone the result.
-    #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn system() -> Self {
         Self(ClockSource::System { start: Instant::now() })
     }
 
     /// Returns a test clock that starts at monotonic time 0 and moves only by `advance` and `set_wall`.
-    #[must_use]
     pub fn manual(start_wall_ms: i64) -> Self {
         let now = Mutex::new(Now { mono_ms: 0, wall_ms: start_wall_ms });
         Self(ClockSource::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
     }
 
     /// Reads both clocks. A wall time before 1970 reads as 0.
-    #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn now(&self) -> Now {
         match &self.0 {
@@ -55,7 +52,6 @@ impl Clock {
     }
 
     /// Returns monotonic time at full resolution. Use it for measurements, never for decisions.
-    #[must_use]
     pub fn exact(&self) -> Duration {
         match &self.0 {
             ClockSource::System { start } => start.elapsed(),
@@ -66,7 +62,6 @@ impl Clock {
     /// Returns the time left until the monotonic `deadline_ms`, or zero if it has passed.
     ///
     /// A manual clock returns `None`. The caller must then sleep until its [`Clock::subscribe`] callback wakes it.
-    #[must_use]
     pub fn sleep_until(&self, deadline_ms: i64) -> Option<Duration> {
         match &self.0 {
             ClockSource::System { .. } => {

@@ -63,7 +63,6 @@ impl DeclaredAcl {
     }
 
     /// Adds `User:` to a name that has no principal type.
-    #[must_use]
     pub fn principal(name: &str) -> String {
         if name.contains(':') { name.to_owned() } else { format!("User:{name}") }
     }

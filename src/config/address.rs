@@ -19,13 +19,11 @@ pub struct HostPort {
 }
 
 impl HostPort {
-    #[must_use]
     pub fn new(host: &str, port: u16) -> Self {
         Self { host: host.to_owned(), port }
     }
 
     /// The address to dial from this machine: a wildcard becomes loopback.
-    #[must_use]
     pub fn local(&self) -> Self {
         match self.host.parse() {
             Ok(IpAddr::V4(ip)) if ip.is_unspecified() => Self::new("127.0.0.1", self.port),
@@ -35,7 +33,6 @@ impl HostPort {
     }
 
     /// Whether the host is `localhost`, a subdomain of it, or a loopback address.
-    #[must_use]
     pub fn is_loopback(&self) -> bool {
         let host = self.host.to_ascii_lowercase();
         let named = host == "localhost" || host.ends_with(".localhost");
@@ -85,7 +82,6 @@ pub struct Advertised {
 
 impl Advertised {
     /// Returns the complete address for a listener that is bound to `bound_port`.
-    #[must_use]
     pub fn at(&self, bound_port: u16) -> HostPort {
         HostPort::new(&self.host, self.port.unwrap_or(bound_port))
     }

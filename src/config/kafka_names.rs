@@ -129,7 +129,6 @@ pub struct Property {
 
 impl Config {
     /// Returns the settings that DescribeConfigs reports.
-    #[must_use]
     pub fn properties(&self) -> Vec<Property> {
         let (current, builtin) = (self.parts(), Self::builtin().parts());
         let one = |(name, key): &(&'static str, &'static str)| {

@@ -25,7 +25,6 @@ pub struct Listener {
 
 impl Listener {
     /// The `security.protocol` that its clients need.
-    #[must_use]
     pub fn protocol(&self) -> Protocol {
         match (&self.tls, self.mechanisms.as_slice()) {
             (None, []) => Protocol::Plaintext,
@@ -49,7 +48,6 @@ pub enum ListenerName {
 
 impl ListenerName {
     /// The name as it is written in settings and labels.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
             Self::External => "external",
@@ -59,7 +57,6 @@ impl ListenerName {
     }
 
     /// Parses a name. It becomes part of setting keys, so only `a-z`, `0-9`, `-` and `_` are allowed.
-    #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
         match text {
@@ -82,7 +79,6 @@ impl Listeners {
         self.0.iter()
     }
 
-    #[must_use]
     pub fn get(&self, name: &ListenerName) -> Option<&Listener> {
         self.0.get(name)
     }

@@ -219,7 +219,6 @@ pub struct Transactions {
 
 impl Transactions {
     /// The newest protocol that clients are offered.
-    #[must_use]
     pub fn protocol(&self) -> TxnProtocol {
         if self.version >= 2 { TxnProtocol::EpochPerTransaction } else { TxnProtocol::Classic }
     }
@@ -321,7 +320,6 @@ pub struct Faults {
 }
 
 impl Config {
-    #[must_use]
     pub fn builtin() -> Self {
         let mut listeners = Listeners::default();
         listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 9092);
@@ -335,7 +333,6 @@ impl Config {
 
     /// Returns one startup log line per listener, with its bound and advertised addresses. `bound` has the actual
     /// ports, which differ from the settings where those are 0.
-    #[must_use]
     pub fn listener_summary(&self, bound: &[(ListenerName, u16)]) -> Vec<String> {
         let line = |(name, port): &(ListenerName, u16)| {
             let listener = self.listener(name)?;
@@ -348,7 +345,6 @@ impl Config {
         bound.iter().filter_map(line).collect()
     }
 
-    #[must_use]
     pub fn listener(&self, name: &ListenerName) -> Option<&Listener> {
         self.listeners.get(name)
     }

@@ -13,7 +13,6 @@ pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub struct Secret(String);
 
 impl Secret {
-    #[must_use]
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -35,12 +34,10 @@ impl Secret {
     }
 
     /// Whether it can be sent as a bearer token.
-    #[must_use]
     pub fn is_token(&self) -> bool {
         !self.0.is_empty() && self.0.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -20,7 +20,6 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Plaintext => "PLAINTEXT",
@@ -31,18 +30,15 @@ impl Protocol {
     }
 
     /// Reads Kafka's name in upper or lower case.
-    #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let all = [Self::Plaintext, Self::Ssl, Self::SaslPlaintext, Self::SaslSsl];
         all.into_iter().find(|protocol| protocol.as_str().eq_ignore_ascii_case(text))
     }
 
-    #[must_use]
     pub const fn has_tls(self) -> bool {
         matches!(self, Self::Ssl | Self::SaslSsl)
     }
 
-    #[must_use]
     pub const fn has_sasl(self) -> bool {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
@@ -66,7 +62,6 @@ impl Mechanism {
     pub const ALL: [Self; 4] = [Self::Plain, Self::ScramSha256, Self::ScramSha512, Self::OAuthBearer];
 
     /// The name in a SaslHandshake.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
@@ -77,7 +72,6 @@ impl Mechanism {
     }
 
     /// Parses the name, which must be in upper case.
-    #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mechanism| mechanism.as_str() == text)
     }
@@ -97,7 +91,6 @@ pub enum ClientAuth {
 }
 
 impl ClientAuth {
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -123,7 +116,6 @@ pub struct Tls {
 
 impl Tls {
     /// TLS with the development certificates of a data directory.
-    #[must_use]
     pub fn dev(data_dir: &Path) -> Self {
         let dir = data_dir.join(CERTS_DIR);
         Self {
@@ -211,7 +203,6 @@ pub struct Admin {
 
 impl Config {
     /// Whether any access control is configured: SASL, client certificates, ACLs or an admin credential.
-    #[must_use]
     pub fn is_secured(&self) -> bool {
         let is_mutual = |tls: &Option<Tls>| tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None);
         self.acl.enabled

@@ -29,7 +29,6 @@ pub struct Environment {
 
 impl Environment {
     /// Reads the real environment. Variables that are not valid UTF-8 are skipped.
-    #[must_use]
     pub fn of_process() -> Self {
         let vars = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))

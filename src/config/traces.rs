@@ -38,7 +38,6 @@ impl Endpoint {
         good.then(|| Self(format!("http://{authority}/{path}")))
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -82,7 +81,6 @@ impl Ratio {
         }
     }
 
-    #[must_use]
     pub fn share(self) -> f64 {
         f64::from(self.millionths) / 1_000_000.0
     }

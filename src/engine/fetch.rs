@@ -37,7 +37,6 @@ pub struct ReadBounds {
 
 impl ReadBounds {
     /// Returns the exclusive end of the readable offsets. It is never below the log start (T-541).
-    #[must_use]
     pub fn limit(&self, isolation: Isolation) -> Offset {
         match isolation {
             Isolation::ReadUncommitted => self.high_watermark,
@@ -124,13 +123,11 @@ pub struct ReadAllowance {
 }
 
 impl FetchBudget {
-    #[must_use]
     pub fn of(bytes: usize) -> Self {
         Self { left: bytes, first: FirstBatch::Exempt }
     }
 
     /// Returns the share of a partition that requests `partition_max` bytes, or `None` if it gets nothing.
-    #[must_use]
     pub fn allowance(&self, partition_max: usize) -> Option<ReadAllowance> {
         let at_least_one = self.first == FirstBatch::Exempt;
         let max_bytes = partition_max.min(self.left);

@@ -54,7 +54,6 @@ pub struct Now {
 impl Now {
     /// Returns the age of an event that may predate this process. `wall_ms` is when it happened, and `known_mono_ms` is
     /// when this process learned of it. The latter gives a lower bound if the wall clock was set back.
-    #[must_use]
     pub fn ms_since(self, wall_ms: i64, known_mono_ms: i64) -> i64 {
         let (wall, known) = (self.wall_ms.saturating_sub(wall_ms), self.mono_ms.saturating_sub(known_mono_ms));
         wall.max(known).max(0)
@@ -79,12 +78,10 @@ macro_rules! text_id {
         pub struct $name(Arc<str>);
 
         impl $name {
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
 
-            #[must_use]
             pub fn is_empty(&self) -> bool {
                 self.0.is_empty()
             }

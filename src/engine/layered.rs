@@ -73,13 +73,11 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Counts committed rows only.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.base.len()
     }
 
     /// Whether there are at least `count` rows, including uncommitted changes.
-    #[must_use]
     pub fn has_at_least(&self, count: usize) -> bool {
         if self.base.len().saturating_add(self.uncommitted.len()) < count {
             return false;
@@ -89,7 +87,6 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Considers committed rows only.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.base.is_empty()
     }

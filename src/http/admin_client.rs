@@ -109,7 +109,6 @@ pub(crate) fn call_admin(
 
 impl AdminPort {
     /// Describes a port without TLS or authentication, given the address that it is bound to.
-    #[must_use]
     pub fn open(bind: &HostPort) -> Self {
         Self { address: bind.local(), tls: None, authorization: None }
     }

@@ -106,7 +106,6 @@ impl BackupStep {
     }
 
     /// Returns the path and query string of this request.
-    #[must_use]
     pub fn path(&self) -> String {
         match self {
             Self::Begin => "/v1/backup/begin".to_owned(),

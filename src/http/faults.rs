@@ -72,7 +72,6 @@ pub struct FaultView {
 }
 
 impl FaultView {
-    #[must_use]
     pub fn of(active: ActiveFault, now: Now) -> Self {
         let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
         let name = fault.name();
@@ -129,7 +128,6 @@ const FAULTS: &[(&str, &[&str])] = &[
 
 impl FaultRequest {
     /// Returns the name of the fault, as in the request path.
-    #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
             Self::TimeOut(_) => TIMEOUT,

@@ -54,7 +54,6 @@ impl Requirement {
 
 impl Gate {
     /// Without a broker there are neither users nor ACLs, and only the token is accepted.
-    #[must_use]
     pub fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
         let requires = Requirement::of(config);
         Self { settings: config.admin.clone(), tls, requires, broker, attempts: Attempts::new("admin", config) }

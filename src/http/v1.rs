@@ -180,7 +180,6 @@ pub struct Problem {
 
 impl Action {
     /// Returns the action's path segment.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Abort => "abort",

@@ -46,7 +46,6 @@ impl Metrics {
         self.damage.scrub_finished.set(wall_ms.map_or(0.0, seconds));
     }
 
-    #[must_use]
     pub fn scrub_finished_seconds(&self) -> Option<f64> {
         Some(self.damage.scrub_finished.get()).filter(|seconds| *seconds > 0.0)
     }

@@ -24,7 +24,6 @@ pub struct GroupLag {
 
 impl GroupLag {
     /// Subtracts a part of the total.
-    #[must_use]
     pub fn without(self, part: Self) -> Self {
         Self {
             to_stable: self.to_stable.saturating_sub(part.to_stable),

@@ -234,13 +234,11 @@ impl Metrics {
     }
 
     /// Returns the duration of startup, including recovery.
-    #[must_use]
     pub fn start_seconds(&self) -> f64 {
         self.start.get()
     }
 
     /// Returns a listener's open connections, and the total of those that were advertised an unreachable address.
-    #[must_use]
     pub fn connections_of(&self, listener: &ListenerName) -> (i64, u64) {
         (self.connections.get(listener), self.wrong_listeners.get(listener))
     }

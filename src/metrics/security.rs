@@ -49,7 +49,6 @@ impl Metrics {
     }
 
     /// The series for a port that the configuration names.
-    #[must_use]
     pub fn certificate_expiry(&self, listener: &str) -> CertificateExpiry {
         CertificateExpiry(self.security.expiry.get_metric_with_label_values(&[listener]).ok())
     }

@@ -96,7 +96,6 @@ impl Storage {
 
 impl Metrics {
     /// Returns an upper bound on the p99 fsync latency since startup, if one is known.
-    #[must_use]
     pub fn fsync_p99_seconds(&self) -> Option<f64> {
         self.storage.fsync.p99()
     }
@@ -119,7 +118,6 @@ impl Metrics {
         self.storage.log_verified_bytes.inc_by(bytes);
     }
 
-    #[must_use]
     pub fn log_verified_bytes(&self) -> u64 {
         self.storage.log_verified_bytes.get()
     }

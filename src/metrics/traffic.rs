@@ -152,13 +152,11 @@ impl Traffic {
 
 impl Metrics {
     /// Returns a topic's counters. The caller may cache them until [`Self::topic_generation`] changes.
-    #[must_use]
     pub fn topic(&self, name: &TopicName) -> Arc<TopicTraffic> {
         self.traffic.topic(name)
     }
 
     /// Returns a number that changes when cached topic counters may be stale.
-    #[must_use]
     pub fn topic_generation(&self) -> u64 {
         self.traffic.generation()
     }

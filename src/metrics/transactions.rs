@@ -176,7 +176,6 @@ impl Metrics {
 
 impl OpenTransactions {
     /// Sets the start and age of the oldest open transaction, which became Ongoing at `since`.
-    #[must_use]
     pub fn with_oldest(self, since: Now, now: Now) -> Self {
         let oldest_age_ms = now.mono_ms.saturating_sub(since.mono_ms);
         Self { oldest_start_ms: Some(since.wall_ms), oldest_age_ms, ..self }

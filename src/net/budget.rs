@@ -34,7 +34,6 @@ struct BytePool {
 pub(super) struct BudgetPermit(#[expect(dead_code, reason = "held for its drop")] Option<OwnedSemaphorePermit>);
 
 impl RequestBudget {
-    #[must_use]
     pub fn new(limits: &NetLimits) -> Self {
         let short = (limits.in_flight_bytes / 4).max(SHORT_FRAME_BYTES);
         let long = limits.in_flight_bytes.saturating_sub(short).max(SHORT_FRAME_BYTES);
@@ -63,7 +62,6 @@ impl RequestBudget {
     }
 
     /// Returns the free bytes of the pools for short frames, long frames and decoding.
-    #[must_use]
     pub fn free_bytes(&self) -> [usize; 3] {
         [&self.short, &self.long, &self.decoded].map(|pool| pool.free.available_permits())
     }

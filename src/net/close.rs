@@ -59,7 +59,6 @@ impl CloseReason {
     }
 
     /// Returns the label for metrics and logs.
-    #[must_use]
     pub const fn cause(&self) -> &'static str {
         match self {
             Self::ClientClosed => "left",
@@ -208,7 +207,6 @@ pub enum ConnectionDenial {
 
 impl ConnectionDenial {
     /// Returns the labels for the log and for metrics. The log is rate-limited for each label separately.
-    #[must_use]
     pub const fn labels(&self) -> (&'static str, ConnectionRefusal) {
         match self {
             Self::Tls { .. } => ("tls_handshake", ConnectionRefusal::Tls),

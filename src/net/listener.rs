@@ -37,7 +37,6 @@ pub struct Network {
 }
 
 impl Network {
-    #[must_use]
     pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: NetLimits) -> Arc<Self> {
         Arc::new(Self {
             service,
@@ -95,7 +94,6 @@ impl Network {
         self.log.connection_ended(&peer, &reason);
     }
 
-    #[must_use]
     pub const fn budget(&self) -> &RequestBudget {
         &self.budget
     }

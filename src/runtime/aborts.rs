@@ -35,14 +35,12 @@ impl Aborts {
         self.count.fetch_add(1, Ordering::SeqCst);
     }
 
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.count.load(Ordering::SeqCst)
     }
 
     /// Whether the producer may have aborted since the count was `before`. An abort on the request's own connection
     /// does not count, because the order of the two is known.
-    #[must_use]
     pub fn overtook(&self, before: u64, producer_id: i64, connection: u64) -> bool {
         if self.count() == before {
             return false;

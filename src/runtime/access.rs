@@ -43,19 +43,16 @@ impl Broker {
     }
 
     /// Returns the ACLs and credentials as they are on disk.
-    #[must_use]
     pub fn access(&self) -> Arc<Access> {
         self.router().access()
     }
 
     /// Whether ACLs are enforced.
-    #[must_use]
     pub fn authorizes(&self) -> bool {
         self.policy.is_some()
     }
 
     /// Returns the current permissions of a principal that connects from this address.
-    #[must_use]
     pub fn permissions(&self, principal: &Principal, address: IpAddr) -> Permissions {
         match &self.policy {
             Some(policy) => Permissions::new(self.access(), policy, principal, address),

@@ -131,14 +131,12 @@ struct CaptureRequest {
 }
 
 impl BackupFiles {
-    #[must_use]
     pub fn new(source: &PartitionSource, span: LogSpan) -> Self {
         Self { dir: source.dir.clone(), topic: source.topic.id, span }
     }
 }
 
 impl TailCut {
-    #[must_use]
     pub fn of(source: &PartitionSource, segment: &Path, position: u64) -> Self {
         let name = segment.file_name().and_then(|name| name.to_str());
         let base = name.and_then(parse_file_name).map_or(0, |(base, _)| base);
@@ -154,19 +152,16 @@ impl Backups {
     }
 
     /// Whether a backup may be copying segments, so that compaction must not replace any.
-    #[must_use]
     pub fn is_active(&self) -> bool {
         self.is_active.load(Ordering::Acquire)
     }
 
     /// Whether checkpoints must leave `meta.db` unchanged.
-    #[must_use]
     pub fn keeps_meta(&self) -> bool {
         self.is_active.load(Ordering::Acquire)
             && self.active.lock().as_ref().is_some_and(|active| active.meta == MetaCopy::Wanted)
     }
 
-    #[must_use]
     pub fn keeps_snapshots(&self) -> KeepSnapshots {
         if self.is_active.load(Ordering::Acquire) { KeepSnapshots::All } else { KeepSnapshots::Newest }
     }

@@ -106,7 +106,6 @@ pub struct AppendRefusal {
 }
 
 impl Broker {
-    #[must_use]
     pub fn new(router: Arc<Router>, clock: Clock, identity: Identity, defaults: Defaults, memory: &Memory) -> Self {
         Self {
             router,
@@ -139,7 +138,6 @@ impl Broker {
         Self { connected, ..self }
     }
 
-    #[must_use]
     pub fn connected(&self) -> &ConnectedClients {
         &self.connected
     }
@@ -161,13 +159,11 @@ impl Broker {
         drop(stopping.wait_for(|stopping| *stopping).await);
     }
 
-    #[must_use]
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
     /// Returns the topic defaults and the broker settings that clients can describe.
-    #[must_use]
     pub fn defaults(&self) -> &Defaults {
         &self.defaults
     }
@@ -178,44 +174,36 @@ impl Broker {
     }
 
     /// Returns a topic's effective settings.
-    #[must_use]
     pub fn settings_of(&self, topic: &Arc<Topic>) -> Arc<LogSettings> {
         self.settings.get(topic, &self.defaults.levels, || self.catalog())
     }
 
-    #[must_use]
     pub fn clock(&self) -> &Clock {
         &self.clock
     }
 
-    #[must_use]
     pub fn codec_pool(&self) -> &CodecPool {
         &self.codec_pool
     }
 
-    #[must_use]
     pub fn aborts(&self) -> &Aborts {
         &self.aborts
     }
 
-    #[must_use]
     pub fn metrics(&self) -> &Metrics {
         self.router.metrics()
     }
 
     /// Returns the topics as they are on disk.
-    #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
         self.router.catalog()
     }
 
-    #[must_use]
     pub fn router(&self) -> &Arc<Router> {
         &self.router
     }
 
     /// Whether the coordinator's commits are failing because the disk is full.
-    #[must_use]
     pub fn is_disk_full(&self) -> bool {
         self.router.disk_full_reason().is_some()
     }
@@ -331,7 +319,6 @@ impl Broker {
     }
 
     /// Whether records must be refused to keep disk space for offsets, decisions and markers.
-    #[must_use]
     pub fn is_disk_low(&self) -> bool {
         self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
     }
@@ -430,7 +417,6 @@ impl Broker {
 
 impl Broker {
     /// Returns a member id that was never used before (G-414).
-    #[must_use]
     pub fn new_member_id(&self, prefix: &str) -> MemberId {
         MemberId::from(format!("{prefix}-{}", uuid::Uuid::new_v4()))
     }

@@ -28,7 +28,6 @@ pub struct CodecPool {
 
 impl CodecPool {
     /// Uses a third of `memory_bytes` for recompressed batches, and the rest for the codecs.
-    #[must_use]
     pub fn of(memory_bytes: usize) -> Self {
         let recompressed_bytes = (memory_bytes / 3).clamp(1, Semaphore::MAX_PERMITS);
         let codecs = memory_bytes.saturating_sub(recompressed_bytes).max(1);
@@ -81,14 +80,12 @@ impl CodecPool {
     }
 
     /// Returns the budget for a request that recompresses this many batches.
-    #[must_use]
     pub fn budget(&self, batches: usize) -> RecompressBudget<'_> {
         RecompressBudget { pool: self, batches, held: None, is_alone: false }
     }
 
     /// Adds a request to its connection's queue. Call it before the first `await`. Returns `None` if the request is
     /// fast and the queue is empty, so that it need not wait.
-    #[must_use]
     pub fn enqueue(&self, connection: u64, takes_long: bool) -> Option<QueuePosition<'_>> {
         self.queues.join(connection, takes_long)
     }

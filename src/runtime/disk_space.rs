@@ -32,7 +32,6 @@ pub struct SpaceMonitor {
 
 impl SpaceMonitor {
     /// The monitor requests a retention sweep through `sweeps` when space runs low.
-    #[must_use]
     pub fn new(space: Arc<Space>, sweeps: Sender<SweepMessage>) -> Self {
         Self {
             space,

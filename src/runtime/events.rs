@@ -141,7 +141,6 @@ pub struct Events {
 }
 
 impl Events {
-    #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
         let (timers, warnings, fencings, unguarded) = Default::default();
         Self { metrics, timers, warnings, fencings, tracer: None, history: None, unguarded }
@@ -171,39 +170,32 @@ impl Events {
     }
 
     /// Whether the console's history is kept.
-    #[must_use]
     pub fn has_history(&self) -> bool {
         self.history.is_some()
     }
 
     /// Whether traces or the history are kept. If not, owners skip the work that only those need.
-    #[must_use]
     pub fn is_recorded(&self) -> bool {
         self.tracer.is_some() || self.history.is_some()
     }
 
-    #[must_use]
     pub fn is_traced(&self, number: u64) -> bool {
         self.tracer.as_ref().is_some_and(|tracer| tracer.is_traced(number))
     }
 
-    #[must_use]
     pub fn metrics(&self) -> &Arc<Metrics> {
         &self.metrics
     }
 
-    #[must_use]
     pub fn warnings(&self) -> &WarningLog {
         &self.warnings
     }
 
-    #[must_use]
     pub fn connected(&self) -> Arc<ConnectedClients> {
         Arc::clone(&self.fencings.connected)
     }
 
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
-    #[must_use]
     pub fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
         self.fencings.previous(fencing)
     }
@@ -313,7 +305,6 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
 }
 
 /// Returns the metric label for a batch that was refused because of its sequence, epoch or transaction.
-#[must_use]
 pub fn sequence_error(refusal: Refusal) -> Option<SequenceError> {
     const NAMES: [(Refusal, SequenceError); 5] = [
         (Refusal::OutOfOrderSequence, SequenceError::OutOfOrder),

@@ -39,7 +39,6 @@ pub struct Fencing {
 impl Fencing {
     /// Whether a new producer took an id with no open transaction. Metrics and traces do not count this as a fencing,
     /// because the previous producer may be long gone.
-    #[must_use]
     pub fn is_idle_takeover(&self) -> bool {
         self.reason == FencingReason::InitProducerId && !self.aborts
     }

@@ -14,7 +14,6 @@ pub struct FetchSessions(Mutex<FetchSessionCache>);
 
 impl FetchSessions {
     /// `bytes` limits the memory of all sessions together.
-    #[must_use]
     pub fn of(bytes: usize) -> Self {
         Self(Mutex::new(FetchSessionCache::new(SessionLimits { bytes, ..SessionLimits::default() })))
     }
@@ -30,7 +29,6 @@ pub struct FetchSession<'a> {
 
 impl Broker {
     /// Returns the number of fetch sessions, and the number evicted since startup.
-    #[must_use]
     pub fn fetch_session_counts(&self) -> (usize, u64) {
         self.fetches.0.lock().stats()
     }
@@ -57,7 +55,6 @@ impl Broker {
 }
 
 impl FetchSession<'_> {
-    #[must_use]
     pub fn session(&self) -> Option<&SessionPartitions> {
         match &self.begun {
             FetchKind::Sessionless | FetchKind::Full => None,
@@ -81,7 +78,6 @@ impl FetchSession<'_> {
 
     /// Stores the session for the next request, and returns its id or 0. For a new session it calls `make`, which must
     /// include the response for every partition.
-    #[must_use]
     pub fn end(mut self, make: impl FnOnce() -> SessionPartitions) -> i32 {
         let (fetches, now_ms) = (&self.broker.fetches, self.broker.clock().now().mono_ms);
         match mem::replace(&mut self.begun, FetchKind::Sessionless) {

@@ -114,7 +114,6 @@ impl Waiter {
 
 /// Publishes a view that has reached the disk, then returns the messages that waited for it. In this order, a client
 /// that gets its reply can read what it wrote.
-#[must_use]
 pub(super) fn publish_flushed(shared: &SharedPartition, view: Published) -> Vec<Outgoing> {
     shared.publish(view);
     shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
@@ -147,7 +146,6 @@ impl Drop for Batching<'_> {
 /// Queueing.
 impl GroupCommit {
     /// The journal must be empty.
-    #[must_use]
     pub fn new(journal: Journal, storage: CommitStorage, clock: Clock, metrics: Arc<Metrics>) -> Self {
         let state = Mutex::new(State { journal, rows_entry: 0, demand: Demand::default() });
         Self {
@@ -163,7 +161,6 @@ impl GroupCommit {
     }
 
     /// See [`Batching`]. It must not be held across anything that waits.
-    #[must_use]
     pub fn batching(&self) -> Batching<'_> {
         self.state.lock().demand.batching += 1;
         Batching(self)
@@ -192,7 +189,6 @@ impl GroupCommit {
 
     /// Queues what a partition's turn wrote. Call it before the next turn begins. Messages that may be sent now are
     /// added to `outbox`. If a flush is returned, the caller runs it and then calls [`flushed`](Self::flushed).
-    #[must_use]
     pub fn append(
         &self,
         shared: &Arc<SharedPartition>,
@@ -214,7 +210,6 @@ impl GroupCommit {
     }
 
     /// Records a successful flush, and returns the partition's next one.
-    #[must_use]
     pub fn flushed(
         &self,
         shared: &Arc<SharedPartition>,
@@ -280,14 +275,12 @@ impl GroupCommit {
     }
 
     /// Whether entries are queued, with or without waiters.
-    #[must_use]
     pub fn has_queued(&self) -> bool {
         let state = self.state.lock();
         state.journal.last_taken() < state.journal.last_entry()
     }
 
     /// Returns the last awaited entry, or `None` if it is not on disk yet.
-    #[must_use]
     pub fn idle_at(&self) -> Option<u64> {
         let entry = self.state.lock().demand.entry;
         (self.waiters.position() >= entry).then_some(entry)
@@ -340,7 +333,6 @@ impl GroupCommit {
     }
 
     /// See [`Journal::next_group`].
-    #[must_use]
     pub fn next_group(&self) -> Option<Group> {
         self.state.lock().journal.next_group()
     }
@@ -424,7 +416,6 @@ impl GroupCommit {
     }
 
     /// See [`Journal::is_settlement_due`].
-    #[must_use]
     pub fn is_settlement_due(&self) -> bool {
         self.state.lock().journal.is_settlement_due()
     }
@@ -435,7 +426,6 @@ impl GroupCommit {
     }
 
     /// See [`Journal::next_settlement`].
-    #[must_use]
     pub fn next_settlement(&self) -> Option<Settlement> {
         self.state.lock().journal.next_settlement()
     }
@@ -498,7 +488,6 @@ impl<W> QueueState<W> {
 }
 
 impl<W> FlushQueue<W> {
-    #[must_use]
     pub fn new(flushed: u64) -> Self {
         Self { state: Mutex::new(QueueState { flushed, waiting: VecDeque::new() }) }
     }
@@ -536,7 +525,6 @@ impl<W> FlushQueue<W> {
         }
     }
 
-    #[must_use]
     pub fn position(&self) -> u64 {
         self.state.lock().flushed
     }

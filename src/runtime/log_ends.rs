@@ -19,7 +19,6 @@ pub struct LogEnds {
 
 impl LogEnds {
     /// Returns the offsets of a view, if its partition is open.
-    #[must_use]
     pub fn served(view: &Published) -> Option<Self> {
         let Published { log_start, last_stable, high_watermark, .. } = *view;
         (view.availability == Availability::Open).then_some(Self { log_start, last_stable, high_watermark })

@@ -121,7 +121,6 @@ pub struct Partitions {
 
 /// Adding and removing partitions.
 impl Partitions {
-    #[must_use]
     pub fn new(settings: PartitionSettings, clock: Clock) -> Self {
         Self {
             slots: RwLock::default(),
@@ -228,7 +227,6 @@ impl Partitions {
 
 /// Inspection.
 impl Partitions {
-    #[must_use]
     pub fn backups(&self) -> &Backups {
         &self.settings.backups
     }
@@ -249,17 +247,14 @@ impl Partitions {
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
     }
 
-    #[must_use]
     pub fn commits(&self) -> &GroupCommit {
         &self.settings.commits
     }
 
-    #[must_use]
     pub fn this_boot(&self) -> &ThisBoot {
         &self.settings.this_boot
     }
 
-    #[must_use]
     pub fn space(&self) -> &Space {
         &self.settings.space
     }
@@ -273,25 +268,21 @@ impl Partitions {
         slots.filter_map(lifecycle).collect()
     }
 
-    #[must_use]
     pub fn slot(&self, part: PartitionId) -> Option<Arc<Slot>> {
         self.slots.read().get(&part).cloned()
     }
 
-    #[must_use]
     pub fn all(&self) -> Vec<(PartitionId, Arc<Slot>)> {
         self.slots.read().iter().map(|(part, slot)| (*part, Arc::clone(slot))).collect()
     }
 
     /// Returns how many bytes recovery would have to scan after a crash now.
-    #[must_use]
     pub fn unverified_bytes(&self) -> u64 {
         self.settings.unverified.bytes()
     }
 
     /// Records a read error, and returns whether it is the partition's first damage. The record lasts until the topic
     /// is deleted or the broker restarts.
-    #[must_use]
     pub fn record_unreadable(&self, part: PartitionId, why: &str) -> bool {
         let mut damages = self.damages.lock();
         let replaces = self.failed_reads.lock().remove(&part).is_some();
@@ -304,7 +295,6 @@ impl Partitions {
 
     /// Like [`record_unreadable`](Self::record_unreadable), for a read at offset `from`. If the device refused it, the
     /// record lasts only until [`retry_failed_reads`](Self::retry_failed_reads) succeeds there.
-    #[must_use]
     pub fn record_unreadable_at(&self, part: PartitionId, from: Offset, why: &str) -> bool {
         if !is_failed_read(why) {
             return self.record_unreadable(part, why);
@@ -333,31 +323,26 @@ impl Partitions {
     }
 
     /// Returns the number of partitions that are partly or wholly unreadable.
-    #[must_use]
     pub fn damaged(&self) -> usize {
         self.damages.lock().len()
     }
 
-    #[must_use]
     pub fn damaged_parts(&self) -> Vec<PartitionId> {
         self.damages.lock().keys().copied().collect()
     }
 
     /// Describes the damage of each partition, for the readiness check.
-    #[must_use]
     pub fn damages(&self) -> Vec<String> {
         self.damages.lock().values().cloned().collect()
     }
 
     /// Returns the directory and settings of a partition that has not been opened since startup.
-    #[must_use]
     pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
         slot.lifecycle.lock().unopened().cloned()
     }
 
     /// Whether the partition is known to have an open grant for this batch. The call never waits, so the result is
     /// false while the owner is in a turn.
-    #[must_use]
     pub fn has_open_grant(&self, part: PartitionId, header: &Header, txn: Option<&TransactionalId>) -> bool {
         let Some(slot) = self.slot(part) else { return false };
         let lifecycle = slot.lifecycle.try_lock();
@@ -365,7 +350,6 @@ impl Partitions {
     }
 
     /// Returns the partition's row if it is damaged.
-    #[must_use]
     pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
     }
@@ -561,7 +545,6 @@ impl Partitions {
     }
 
     /// Whether no message waits and no sync is in flight.
-    #[must_use]
     pub fn is_idle(&self) -> bool {
         // Work moves between mailboxes and the disk, so the disk must be idle both before and after they are checked.
         let idle_at = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().idle_at()).flatten();

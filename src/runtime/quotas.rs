@@ -46,7 +46,6 @@ impl Broker {
     }
 
     /// Returns the quota of a client, if it has one. While no quota is set, this reads one flag.
-    #[must_use]
     pub fn meter<'a>(
         &'a self,
         direction: Direction,
@@ -70,14 +69,12 @@ impl Broker {
 }
 
 impl Meter<'_> {
-    #[must_use]
     pub fn bytes_per_second(&self) -> usize {
         usize::try_from(self.bytes_per_second).unwrap_or(usize::MAX)
     }
 
     /// Counts `bytes`, and returns the throttle time in milliseconds. The caller must impose it, because it is reported
     /// to the operator here.
-    #[must_use]
     pub fn charge(&self, bytes: usize) -> i32 {
         let (throttling, now) = (&self.broker.throttling, self.broker.clock().now());
         let throttle_ms = throttling.usage.lock().charge(self.account, self.bytes_per_second, bytes, now.mono_ms);

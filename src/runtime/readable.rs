@@ -41,35 +41,29 @@ impl Readable {
 
     /// Returns a number that changes whenever compaction replaces segments. Records and aborted transactions belong
     /// together only if it is the same before and after both are read, because compaction removes both.
-    #[must_use]
     pub fn layout(&self) -> u64 {
         self.reader.as_ref().map_or(0, LogReader::layout)
     }
 
     /// Whether compaction has replaced segments since the view was taken.
-    #[must_use]
     pub fn was_compacted(&self) -> bool {
         self.layout() != self.first_layout
     }
 
-    #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    #[must_use]
     pub fn leader_epoch(&self) -> i32 {
         self.shared.leader_epoch
     }
 
-    #[must_use]
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.shared.watch()
     }
 
     /// The largest epoch of the log that is not above `requested`, and where it ends; see
     /// [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of) (F-752).
-    #[must_use]
     pub fn epoch_end(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         self.reader.as_ref().map_or((-1, -1), |reader| reader.epoch_end(requested, current, end))
     }
@@ -189,7 +183,6 @@ impl Broker {
     }
 
     /// Like [`readable`](Self::readable), but returns `None` instead of waiting.
-    #[must_use]
     pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
         let Some(slot) = self.router().partitions.slot(part) else {
             return Some(Err(Refusal::UnknownTopicOrPartition));
@@ -200,7 +193,6 @@ impl Broker {
     }
 
     /// Returns the published log start, or -1 if the partition is not served (T-318).
-    #[must_use]
     pub fn log_start(&self, part: PartitionId) -> Offset {
         self.router().partitions.slot(part).map_or(-1, |slot| slot.shared.published().log_start)
     }

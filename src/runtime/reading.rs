@@ -69,7 +69,6 @@ impl AsRef<[u8]> for ReservedBytes {
 
 impl Reads {
     /// `memory_bytes` limits the records of all responses that are not sent yet.
-    #[must_use]
     pub fn of(memory_bytes: usize) -> Self {
         let memory_bytes = memory_bytes.min(Semaphore::MAX_PERMITS);
         Self {
@@ -104,12 +103,10 @@ impl Reads {
     }
 
     /// How many readers wait for memory that others hold.
-    #[must_use]
     pub fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }
 
-    #[must_use]
     pub fn free_bytes(&self) -> usize {
         self.memory.available_permits()
     }
@@ -132,13 +129,11 @@ impl Drop for Waiting<'_> {
 }
 
 impl Reserved {
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
 
     /// Tries to grow the reservation to `bytes` without waiting.
-    #[must_use]
     pub fn grow_to(&mut self, bytes: usize) -> bool {
         let Some(held) = &mut self.0 else { return false };
         let missing = bytes.saturating_sub(held.num_permits());
@@ -158,7 +153,6 @@ impl Reserved {
     }
 
     /// Moves as much of the reservation as `bytes` needs into the returned value.
-    #[must_use]
     pub fn bind(&mut self, bytes: Bytes) -> Bytes {
         if bytes.is_empty() {
             return bytes;
@@ -222,7 +216,6 @@ fn portion(readable: &Readable, from: Offset, outcome: ReadOutcome) -> Result<Po
 pub type TimestampMatch = Option<TimestampOffset>;
 
 impl Broker {
-    #[must_use]
     pub fn reads(&self) -> &Reads {
         &self.reads
     }

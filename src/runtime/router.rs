@@ -49,7 +49,6 @@ pub struct RouterParts {
 }
 
 impl Router {
-    #[must_use]
     pub fn new(partitions: Arc<Partitions>, parts: RouterParts) -> Self {
         let RouterParts { coordinator, catalog, access, metrics, add_partitions, on_broken } = parts;
         let pending_replies = PendingReplies::default();
@@ -112,23 +111,19 @@ impl Router {
     }
 
     /// Returns the topics as they are on disk.
-    #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
         Arc::clone(&self.catalog.borrow())
     }
 
     /// Returns the ACLs and credentials as they are on disk.
-    #[must_use]
     pub fn access(&self) -> Arc<Access> {
         Arc::clone(&self.access.read())
     }
 
-    #[must_use]
     pub fn has_quotas(&self) -> bool {
         self.has_quotas.load(Ordering::Acquire)
     }
 
-    #[must_use]
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
@@ -155,13 +150,11 @@ impl Router {
     }
 
     /// Returns the store's error text while the coordinator cannot commit because the disk is full.
-    #[must_use]
     pub fn disk_full_reason(&self) -> Option<String> {
         self.disk_full.lock().clone()
     }
 
     /// Returns the reason why delivery has stopped, if it has.
-    #[must_use]
     pub fn failure(&self) -> Option<&str> {
         self.broken.get().map(String::as_str)
     }

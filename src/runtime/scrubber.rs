@@ -58,7 +58,6 @@ enum Reach {
 }
 
 impl Scrubber {
-    #[must_use]
     pub fn new(settings: ScrubSettings, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
         let (clock, checkpoint) = (sleeper.clock(), ScrubCheckpoint::default());
         Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, checkpoint }

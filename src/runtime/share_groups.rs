@@ -41,7 +41,6 @@ impl Broker {
         reply
     }
 
-    #[must_use]
     pub fn guard_share_sessions(&self, connection: u64) -> SessionsGuard {
         SessionsGuard { router: Arc::downgrade(self.router()), connection }
     }

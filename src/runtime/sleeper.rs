@@ -15,7 +15,6 @@ pub struct Sleeper {
 pub(super) struct Stopped;
 
 impl Sleeper {
-    #[must_use]
     pub fn new(clock: Clock, messages: Receiver<SweepMessage>) -> Self {
         Self { clock, messages }
     }

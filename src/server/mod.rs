@@ -74,7 +74,6 @@ pub struct Dependencies {
 }
 
 impl Dependencies {
-    #[must_use]
     pub fn real(config: &Config) -> Self {
         let clock = Clock::system();
         let (policy, since) = (config.on_sync_failure, clock.clone());
@@ -101,7 +100,6 @@ pub struct Running {
 }
 
 impl Running {
-    #[must_use]
     pub fn external(&self) -> Option<SocketAddr> {
         self.listening.iter().find(|(name, _)| *name == ListenerName::External).map(|(_, at)| *at)
     }

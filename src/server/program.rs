@@ -14,7 +14,6 @@ const NAME: &str = "_ONCELOG_NAME";
 
 /// Returns the command to `exec`. It never runs a binary that has replaced ours, because an upgrade should follow a
 /// clean shutdown and is the operator's decision.
-#[must_use]
 pub fn same_program() -> Command {
     let identity = |path: &Path| path.metadata().map(|found| (found.dev(), found.ino()));
     let is_ours = |path: &PathBuf| matches!((identity(path), identity(Path::new(RUNNING))), (Ok(a), Ok(b)) if a == b);

@@ -71,7 +71,6 @@ impl fmt::Display for LockHolder {
 
 /// Identifies the holder of the lock. Call this only after [`DirLock::take`] has failed: closing the file here would
 /// release a POSIX lock that this process holds.
-#[must_use]
 pub fn holder(root: &Path) -> LockHolder {
     let Ok(file) = File::open(root.join(NAME)) else { return LockHolder::Unknown };
     match fcntl_getlk(&file, &Flock::from(FlockType::ReadLock)) {
@@ -100,7 +99,6 @@ pub struct Process {
 }
 
 impl Process {
-    #[must_use]
     pub fn of(pid: u32) -> Self {
         let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let line = line.trim_end_matches('\0');

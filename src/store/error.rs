@@ -24,7 +24,6 @@ pub enum StoreError {
 impl StoreError {
     /// Classifies a failed write or metadata operation. A lack of resources is `Full` or `Busy`, and the rest is
     /// `Broken`.
-    #[must_use]
     pub fn from_write(what: &str, error: &io::Error) -> Self {
         let full = error.kind() == io::ErrorKind::StorageFull || error.kind() == io::ErrorKind::QuotaExceeded;
         if full {
@@ -34,13 +33,11 @@ impl StoreError {
     }
 
     /// A failed flush is always `Broken`, even with `ENOSPC`, because the page cache no longer matches the disk.
-    #[must_use]
     pub fn from_sync(what: &str, error: &io::Error) -> Self {
         Self::Broken(format!("{what}: {error}"))
     }
 
     /// A failed read is `Damaged`, unless file descriptors or memory ran out. See also [`is_failed_read`].
-    #[must_use]
     pub fn from_read(what: &str, error: &io::Error) -> Self {
         let cause = if error.kind() == io::ErrorKind::NotFound { ": " } else { READ_FAILED };
         busy(what, error).unwrap_or_else(|| Self::Damaged(format!("{what}{cause}{error}")))
@@ -52,7 +49,6 @@ const READ_FAILED: &str = ": the read failed: ";
 
 /// Whether the text of a `Damaged` error reports a read that the system refused. Unlike wrong bytes or a missing file,
 /// that may pass.
-#[must_use]
 pub fn is_failed_read(why: &str) -> bool {
     why.contains(READ_FAILED)
 }

@@ -63,7 +63,6 @@ pub enum DiskFault {
 }
 
 impl DiskFault {
-    #[must_use]
     pub fn error(self) -> io::Error {
         match self {
             Self::NoSpace | Self::Short(_) => io::ErrorKind::StorageFull.into(),
@@ -90,13 +89,11 @@ pub struct Rule {
 
 impl Rule {
     /// Fails every matching operation until the rules are cleared.
-    #[must_use]
     pub fn always(operation: Operation, path: &str, fault: DiskFault) -> Self {
         Self { operation, path: path.to_owned(), after: 0, times: None, fault }
     }
 
     /// Fails only the next matching operation.
-    #[must_use]
     pub fn once(operation: Operation, path: &str, fault: DiskFault) -> Self {
         Self { times: Some(1), ..Self::always(operation, path, fault) }
     }
@@ -130,19 +127,16 @@ impl DiskFaults {
     }
 
     /// Returns the attempted changes in order, including those that failed.
-    #[must_use]
     pub fn recorded(&self) -> Vec<Change> {
         self.calls().into_iter().filter(|(operation, _)| operation.is_change()).collect()
     }
 
     /// Like [`recorded`](Self::recorded), with the calls that change nothing.
-    #[must_use]
     pub fn calls(&self) -> Vec<Change> {
         self.recorded.lock().clone().unwrap_or_default()
     }
 
     /// Returns how many calls have failed so far, other than for lack of disk space.
-    #[must_use]
     pub fn struck(&self) -> u64 {
         self.struck.load(Ordering::Relaxed)
     }
@@ -164,7 +158,6 @@ impl DiskFaults {
     }
 
     /// Counts the operation against the rules and returns the fault that it triggers.
-    #[must_use]
     pub fn trigger(&self, operation: Operation, path: &Path) -> Option<DiskFault> {
         if self.is_suspended.load(Ordering::Relaxed) {
             return None;
@@ -220,7 +213,6 @@ pub struct FaultyDisk {
 }
 
 impl FaultyDisk {
-    #[must_use]
     pub fn new(inner: Arc<dyn Disk>, faults: DiskFaults) -> Self {
         Self { inner, faults }
     }

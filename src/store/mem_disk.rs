@@ -72,19 +72,16 @@ impl MemDisk {
     /// The injected faults. Unlike on a [`FaultyDisk`](crate::store::faults::FaultyDisk), a failed flush behaves as
     /// measured on Linux. The pages count as clean and read back as written, and a later flush succeeds. They are lost
     /// at the next power cut or cache eviction.
-    #[must_use]
     pub fn faults(&self) -> &DiskFaults {
         &self.faults
     }
 
     /// The power supply, which counts changes and can be set to fail.
-    #[must_use]
     pub fn power(&self) -> &Power {
         &self.power
     }
 
     /// Returns the disk as it is after a power cut. This value and its handles do not affect the result.
-    #[must_use]
     pub fn crash(&self, cut: PowerCut) -> Self {
         let mut choice = Choice::new(cut);
         let tree = self.tree.lock().after_cut(&mut choice);
@@ -93,14 +90,12 @@ impl MemDisk {
 
     /// Returns the disk as it is after the process was killed. Reads see all writes, but a later power cut can still
     /// lose the unflushed ones. This value and its handles do not affect the result.
-    #[must_use]
     pub fn killed(&self) -> Self {
         let tree = self.tree.lock().clone();
         self.with_tree(tree)
     }
 
     /// Returns the same disk with these faults, so that they can outlast a restart.
-    #[must_use]
     pub fn with_faults(self, faults: DiskFaults) -> Self {
         Self { faults, ..self }
     }
@@ -110,7 +105,6 @@ impl MemDisk {
     }
 
     /// Whether a failed flush has lost writes that reads still return.
-    #[must_use]
     pub fn has_lost_writes(&self) -> bool {
         self.tree.lock().has_lost_writes()
     }
@@ -121,13 +115,11 @@ impl MemDisk {
     }
 
     /// The total size of all files that have a name.
-    #[must_use]
     pub fn used_bytes(&self) -> u64 {
         self.tree.lock().used_bytes()
     }
 
     /// Whether a failed write-back will be reported to a later flush of some file.
-    #[must_use]
     pub fn has_unreported_error(&self) -> bool {
         self.tree.lock().has_unreported_error()
     }

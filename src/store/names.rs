@@ -88,13 +88,11 @@ const IN_PARTITION: &[(Name, InBackup)] = &[
 ];
 
 /// Looks up a file of the data directory itself. Returns `None` if oncelog writes no such file.
-#[must_use]
 pub fn root_file(name: &str) -> Option<InBackup> {
     find(IN_ROOT, name)
 }
 
 /// Looks up a file of a partition's directory. Returns `None` if oncelog writes no such file.
-#[must_use]
 pub fn partition_file(name: &str) -> Option<InBackup> {
     find(IN_PARTITION, name)
 }

@@ -130,7 +130,6 @@ pub struct Space {
 
 impl Space {
     /// Adopts an existing reserve and removes an unfinished one. It does not measure the disk yet.
-    #[must_use]
     pub fn new(disk: Arc<dyn Disk>, limits: SpaceLimits) -> Self {
         let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::Present { bytes });
         let state = Mutex::new(State { reserve, ..State::default() });
@@ -142,7 +141,6 @@ impl Space {
     }
 
     /// Returns the last known level without blocking.
-    #[must_use]
     pub fn level(&self) -> SpaceLevel {
         if self.low.load(Ordering::Relaxed) { SpaceLevel::Low } else { SpaceLevel::Ample }
     }
@@ -165,7 +163,6 @@ impl Space {
 
     /// Whether the data directory was moved, deleted or emptied. Writes still succeed then, but a restart may not find
     /// them.
-    #[must_use]
     pub fn is_dir_missing(&self) -> bool {
         let is_not = |found: io::Result<bool>| found.is_ok_and(|found| !found);
         is_not(self.disk.is_in_place()) || is_not(self.disk.exists(Path::new("meta.db")))
@@ -199,7 +196,6 @@ impl Space {
     }
 
     /// The number of times that the reserve was used.
-    #[must_use]
     pub fn times_spent(&self) -> u64 {
         self.state.lock().times_spent
     }
@@ -259,13 +255,11 @@ impl Space {
     }
 
     /// The thresholds as of the last measurement.
-    #[must_use]
     pub fn thresholds(&self) -> SpaceThresholds {
         self.state.lock().thresholds
     }
 
     /// Returns the warnings about disk space for the operator.
-    #[must_use]
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
         let (free, thresholds) = (state.free, state.thresholds);
@@ -295,7 +289,6 @@ fn unfinished() -> PathBuf {
 }
 
 /// Explains why records are refused and what the operator can do.
-#[must_use]
 pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
     format!(
         "{free} bytes free on the disk: below {low} (storage.low_free_bytes) records and new topics are refused, until \

@@ -58,7 +58,6 @@ impl BootNotes {
     }
 
     /// What a crash can have done to the end of this partition's log.
-    #[must_use]
     pub fn tail(&self, part: PartitionId) -> Tail {
         if part.0 >= self.first_new || self.recovered.contains(&part) { Tail::AsWritten } else { Tail::MayBeTorn }
     }
@@ -101,7 +100,6 @@ impl ThisBoot {
     }
 
     /// See [`BootNotes::tail`].
-    #[must_use]
     pub fn tail(&self, part: PartitionId) -> Tail {
         self.0.as_ref().map_or(Tail::MayBeTorn, |open| open.notes.lock().tail(part))
     }

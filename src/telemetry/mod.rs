@@ -98,7 +98,6 @@ where
 
 impl Telemetry {
     /// Returns `None` if tracing is off.
-    #[must_use]
     pub fn traces(&self) -> Option<Arc<Traces>> {
         self.tracing.as_ref().map(|(_, traces)| Arc::clone(traces))
     }

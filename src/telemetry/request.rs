@@ -33,7 +33,6 @@ impl Traces {
     }
 
     /// Returns the number of spans lost since the last call, because the queue was full or the export failed.
-    #[must_use]
     pub fn take_dropped(&self) -> u64 {
         self.counts.take_dropped()
     }
@@ -59,7 +58,6 @@ impl TxnTracer for Traces {
 }
 
 /// Returns a span for the broker's own work, such as startup.
-#[must_use]
 pub fn stage(name: &'static str) -> Span {
     tracing::info_span!(target: SENT, "stage", otel.name = name)
 }

@@ -50,7 +50,6 @@ macro_rules! apis {
             /// Every API, in the order of the keys.
             pub const ALL: &[Self] = &[$(Self::$name,)+];
 
-            #[must_use]
             pub const fn from_key(key: i16) -> Option<Self> {
                 match key {
                     $($key => Some(Self::$name),)+
@@ -58,7 +57,6 @@ macro_rules! apis {
                 }
             }
 
-            #[must_use]
             pub const fn key(self) -> i16 {
                 match self {
                     $(Self::$name => $key,)+
@@ -66,14 +64,12 @@ macro_rules! apis {
             }
 
             /// Returns Kafka's name of the API, which metrics and logs use.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$name => stringify!($name),)+
                 }
             }
 
-            #[must_use]
             pub const fn versions(self) -> Versions {
                 match self {
                     $(Self::$name => Versions {
@@ -163,7 +159,6 @@ apis! {
 }
 
 impl Api {
-    #[must_use]
     pub const fn serves(self, version: i16) -> bool {
         let versions = self.versions();
         versions.lowest <= version && version <= versions.highest
@@ -171,7 +166,6 @@ impl Api {
 
     /// Returns the highest version that ApiVersions lists. Some clients choose their transaction protocol by these
     /// versions and not by the feature level, so the classic offer has none of KIP-890.
-    #[must_use]
     pub fn highest_listed(self, offer: Offer) -> i16 {
         const CLASSIC: [(Api, i16); 6] = [
             (Api::Produce, 9),
@@ -188,7 +182,6 @@ impl Api {
     }
 
     /// Whether this is a version of a request for records or offsets that has topic ids instead of names (KIP-516).
-    #[must_use]
     pub const fn names_topics_by_id(self, version: i16) -> bool {
         matches!(
             (self, version),
@@ -199,13 +192,11 @@ impl Api {
     }
 
     /// Whether ApiVersions lists the API only while a subscription to client metrics exists (V-124).
-    #[must_use]
     pub const fn is_telemetry(self) -> bool {
         matches!(self, Self::GetTelemetrySubscriptions | Self::PushTelemetry)
     }
 
     /// Returns the transaction protocol that a request of this version follows (T-242, T-252, T-371).
-    #[must_use]
     pub const fn txn_protocol(self, version: i16) -> TxnProtocol {
         if matches!((self, version), (Self::Produce, 12..) | (Self::EndTxn | Self::TxnOffsetCommit, 5..)) {
             TxnProtocol::EpochPerTransaction
@@ -215,20 +206,17 @@ impl Api {
     }
 
     /// Whether this version has compact lengths and tagged fields, and so uses request header version 2 (V-102).
-    #[must_use]
     pub const fn is_flexible(self, version: i16) -> bool {
         version >= self.versions().flexible
     }
 
     /// Whether the response header ends with tagged fields. The header of ApiVersions never does (V-103).
-    #[must_use]
     pub const fn has_response_tags(self, version: i16) -> bool {
         self.is_flexible(version) && !matches!(self, Self::ApiVersions)
     }
 
     /// Whether this version supports PRODUCER_FENCED (KIP-588). Older versions, and all versions of Produce and
     /// TxnOffsetCommit, get INVALID_PRODUCER_EPOCH instead (T-116, T-243, T-251, T-361).
-    #[must_use]
     #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
     pub const fn knows_producer_fenced(self, version: i16) -> bool {
         match self {

@@ -24,7 +24,6 @@ const INVALID_TXN_STATE: i16 = 49;
 compile_error!("the feature `mutant` is for tests of the tests and is not shipped");
 
 /// Returns Kafka's code for a refusal. Responses use [`code_for`], which adapts it to the API and version.
-#[must_use]
 #[expect(clippy::too_many_lines, reason = "a table: one line for each refusal")]
 pub const fn code(refusal: Refusal) -> i16 {
     match refusal {
@@ -122,20 +121,17 @@ pub const fn code(refusal: Refusal) -> i16 {
 }
 
 /// Returns Kafka's name for a refusal, such as `CONCURRENT_TRANSACTIONS`.
-#[must_use]
 pub fn name(refusal: Refusal) -> String {
     name_of(code(refusal)).unwrap_or_else(|| snake(&format!("{refusal:?}")))
 }
 
 /// Returns Kafka's name for an error code, or `None` if Kafka does not define such an error.
-#[must_use]
 pub fn name_of(code: i16) -> Option<String> {
     let known = ResponseError::try_from_code(code).filter(|error| !matches!(error, ResponseError::Unknown(_)))?;
     Some(snake(&format!("{known:?}")))
 }
 
 /// Parses an error's name or number, such as `NOT_COORDINATOR` or `16`. `NONE` and 0 are not accepted.
-#[must_use]
 pub fn from_name(text: &str) -> Option<i16> {
     if let Ok(code) = text.parse::<i16>() {
         return name_of(code).map(|_| code);
@@ -144,7 +140,6 @@ pub fn from_name(text: &str) -> Option<i16> {
 }
 
 /// Whether clients retry a request that fails with this code.
-#[must_use]
 pub fn is_retriable(code: i16) -> bool {
     ResponseError::try_from_code(code).is_some_and(|error| error.is_retriable())
 }
@@ -164,14 +159,12 @@ fn snake(camel: &str) -> String {
 }
 
 /// Returns the code for a fenced producer. See [`Api::knows_producer_fenced`].
-#[must_use]
 pub const fn fenced(version_knows_90: bool) -> i16 {
     if version_knows_90 { code(Refusal::ProducerFenced) } else { code(Refusal::InvalidProducerEpoch) }
 }
 
 /// Returns the code to send in this API and version. It differs from [`code`] where old clients do not know a code, and
 /// where Produce (T-373), TxnOffsetCommit (T-243) or WriteTxnMarkers (T-409, T-840) translate an error.
-#[must_use]
 pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
     let translated = match (api, refusal) {
         (_, Refusal::ProducerFenced) => return fenced(api.knows_producer_fenced(version)),

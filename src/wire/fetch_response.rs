@@ -46,7 +46,6 @@ pub struct Partition<P = Bytes> {
 
 impl<P: Payload> Partition<P> {
     /// Builds the entry of a refused partition (F-733).
-    #[must_use]
     pub fn refused(index: i32, error_code: i16, aborted: Option<Vec<(i64, Offset)>>) -> Self {
         Self {
             index,
@@ -72,7 +71,6 @@ pub struct Writer<P> {
 
 impl<P: Payload> Writer<P> {
     /// Begins a response. `session_id` is 0 without a session (v7+).
-    #[must_use]
     pub fn begin(version: i16, error_code: i16, session_id: i32, topics: usize) -> Self {
         let flexible = Api::Fetch.is_flexible(version);
         let mut writer = Self { version, flexible, pieces: Vec::new(), head: BytesMut::with_capacity(256) };
@@ -91,7 +89,6 @@ impl<P: Payload> Writer<P> {
     }
 
     /// Sets the throttle time, which is the first field. Call it before the first topic.
-    #[must_use]
     pub fn throttled(mut self, throttle_ms: i32) -> Self {
         if let Some(field) = self.head.first_chunk_mut() {
             *field = throttle_ms.to_be_bytes();
@@ -100,7 +97,6 @@ impl<P: Payload> Writer<P> {
     }
 
     /// Builds a complete response with only a top-level error code (v7+).
-    #[must_use]
     pub fn refusal(version: i16, error_code: i16) -> Vec<P> {
         Self::begin(version, error_code, 0, 0).end()
     }
@@ -202,7 +198,6 @@ impl<P: Payload> Writer<P> {
     }
 
     /// Returns the pieces of the response body.
-    #[must_use]
     pub fn end(mut self) -> Vec<P> {
         self.tags();
         self.pieces.push(self.head.freeze().into());

@@ -28,7 +28,6 @@ pub enum FrameKind {
 }
 
 impl FrameKind {
-    #[must_use]
     pub const fn api(self) -> Api {
         match self {
             Self::Request(api, _) => api,

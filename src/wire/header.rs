@@ -48,7 +48,6 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
 }
 
 /// Encodes the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
-#[must_use]
 pub fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<Bytes> {
     let tags = api.has_response_tags(version);
     let length = body_bytes.checked_add(if tags { 5 } else { 4 })?;
@@ -63,7 +62,6 @@ pub fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) 
 
 /// Encodes the response to an ApiVersions request of an unknown version. It is a version 0 body with
 /// UNSUPPORTED_VERSION and the range of ApiVersions, so the client can retry on the same connection (V-120, KIP-511).
-#[must_use]
 pub fn unsupported_api_versions() -> Bytes {
     let range = Api::ApiVersions.versions();
     let mut body = BytesMut::with_capacity(12);

@@ -10,13 +10,11 @@ use super::codes;
 use crate::engine::Refusal;
 
 /// Decodes the mechanism of a SaslHandshake request, truncated for the log.
-#[must_use]
 pub fn mechanism(version: i16, mut body: Bytes) -> Option<String> {
     Some(SaslHandshakeRequest::decode(&mut body, version).ok()?.mechanism.chars().take(32).collect())
 }
 
 /// Decodes the message of a SaslAuthenticate request.
-#[must_use]
 pub fn message(version: i16, mut body: Bytes) -> Option<Bytes> {
     Some(SaslAuthenticateRequest::decode(&mut body, version).ok()?.auth_bytes)
 }
@@ -28,14 +26,12 @@ pub fn handshake(refusal: Option<Refusal>, mechanisms: impl IntoIterator<Item = 
 }
 
 /// Encodes a successful SaslAuthenticate response. Version 0 has no session lifetime.
-#[must_use]
 pub fn accepted(version: i16, message: Vec<u8>, lifetime_ms: i64) -> Option<Bytes> {
     let response = SaslAuthenticateResponse::default().with_auth_bytes(message.into());
     encode(&response.with_session_lifetime_ms(if version == 0 { 0 } else { lifetime_ms }), version)
 }
 
 /// Encodes a failed SaslAuthenticate response.
-#[must_use]
 pub fn refused(version: i16, refusal: Refusal, why: String) -> Option<Bytes> {
     let response = SaslAuthenticateResponse::default().with_error_code(codes::code(refusal));
     encode(&response.with_error_message(Some(StrBytes::from_string(why))), version)

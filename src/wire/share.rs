@@ -134,7 +134,6 @@ pub struct SharedRecords {
 
 impl ShareResponse {
     /// Returns the pieces of the body. Records are not copied, so they keep their memory reserved until they are sent.
-    #[must_use]
     pub fn write(self, api: Api, version: i16) -> Vec<Bytes> {
         let is_fetch = api == Api::ShareFetch;
         let mut out = Writer::flexible();
@@ -194,7 +193,6 @@ pub struct StartOffset {
 }
 
 /// Returns the pieces of a DescribeShareGroupOffsets response.
-#[must_use]
 pub fn write_start_offsets(version: i16, groups: Vec<GroupStarts>) -> Vec<Bytes> {
     let put_partition = |out: &mut Writer<Bytes>, partition: StartOffset| {
         out.head.put_i32(partition.index);

@@ -18,12 +18,10 @@ pub struct Skim {
 
 impl Skim {
     /// Starts reading a frame after its length prefix. `max_bytes` is the request size limit.
-    #[must_use]
     pub const fn new(version: i16, max_bytes: usize) -> Self {
         Self { version, max_bytes, kept: Vec::new(), to_discard: 0 }
     }
 
-    #[must_use]
     pub const fn version(&self) -> i16 {
         self.version
     }
@@ -51,7 +49,6 @@ impl Skim {
     }
 
     /// Returns the frame. Records that exceed the limit on their own have become empty, and all others null.
-    #[must_use]
     pub fn end(self) -> Vec<u8> {
         self.kept
     }

@@ -6,7 +6,6 @@ use super::fetch_response::Writer;
 use crate::engine::TopicId;
 
 /// Each topic has the index and the error code of its partitions.
-#[must_use]
 pub fn write_staged_offsets(topics: Vec<(TopicId, Vec<(i32, i16)>)>) -> Vec<Bytes> {
     let mut out = Writer::flexible();
     out.head.put_i32(0);

@@ -8,7 +8,6 @@ use super::frame::LENGTH_BYTES;
 use super::{Api, header};
 
 /// Whether this is the body of such a Produce.
-#[must_use]
 pub fn is_body(version: i16, body: &[u8]) -> bool {
     let width = if Api::Produce.is_flexible(version) { Width::Compact } else { Width::Short };
     let mut cursor = Cursor::new(body);
@@ -16,7 +15,6 @@ pub fn is_body(version: i16, body: &[u8]) -> bool {
 }
 
 /// Whether any of the complete frames at the start of `stream` is such a Produce.
-#[must_use]
 pub fn is_among(stream: &[u8]) -> bool {
     let mut cursor = Cursor::new(stream);
     let mut frames = std::iter::from_fn(|| {

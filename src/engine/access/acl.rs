@@ -46,7 +46,6 @@ impl Acl {
     }
 
     /// The type, pattern and name, by which DescribeAcls groups its response (S-874).
-    #[must_use]
     pub fn resource(&self) -> (ResourceType, PatternType, &str) {
         (self.resource_type, self.pattern, &self.name)
     }
@@ -90,7 +89,6 @@ pub enum PatternFilter {
 }
 
 impl PatternFilter {
-    #[must_use]
     pub const fn code(self) -> i8 {
         match self {
             Self::Any => ANY,
@@ -99,7 +97,6 @@ impl PatternFilter {
         }
     }
 
-    #[must_use]
     pub fn from_code(code: i8) -> Option<Self> {
         match code {
             ANY => Some(Self::Any),
@@ -126,7 +123,6 @@ pub struct AclFilter {
 
 impl AclFilter {
     /// The filter that matches only this ACL.
-    #[must_use]
     pub fn exactly(acl: &Acl) -> Self {
         Self {
             resource_type: Some(acl.resource_type),
@@ -139,7 +135,6 @@ impl AclFilter {
         }
     }
 
-    #[must_use]
     pub fn matches(&self, acl: &Acl) -> bool {
         let name = self.name.as_deref();
         let named = match self.pattern {

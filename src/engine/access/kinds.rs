@@ -15,25 +15,21 @@ macro_rules! coded {
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
             /// Kafka's code.
-            #[must_use]
             pub const fn code(self) -> i8 {
                 match self { $(Self::$variant => $code,)+ }
             }
 
             /// The value with this code. UNKNOWN and ANY are not values.
-            #[must_use]
             pub fn from_code(code: i8) -> Option<Self> {
                 Self::ALL.iter().copied().find(|value| value.code() == code)
             }
 
             /// The name that Kafka's tools use.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => coded!(@name $variant $($name)?),)+ }
             }
 
             /// The value with this name. Case, hyphens and underscores are ignored.
-            #[must_use]
             pub fn parse(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|value| folded(value.name()).eq(folded(name)))
             }
@@ -110,7 +106,6 @@ coded! {
 
 impl ResourceType {
     /// The operations that mean something for this type. An ACL may name others too (S-871).
-    #[must_use]
     pub const fn operations(self) -> &'static [Operation] {
         use Operation::*;
         match self {
@@ -126,7 +121,6 @@ impl ResourceType {
 
 impl ScramMechanism {
     /// The length of a salted password, and of each key.
-    #[must_use]
     pub const fn key_bytes(self) -> usize {
         match self {
             Self::Sha256 => 32,

@@ -55,7 +55,6 @@ pub struct Access {
 
 impl Access {
     /// A snapshot of these ACLs and credentials, which are not checked.
-    #[must_use]
     pub fn of(
         acls: impl IntoIterator<Item = Acl>,
         credentials: impl IntoIterator<Item = (String, ScramMechanism, ScramCredential)>,
@@ -78,17 +77,14 @@ impl Access {
         self.candidates(filter).filter(|acl| filter.matches(acl))
     }
 
-    #[must_use]
     pub fn contains(&self, acl: &Acl) -> bool {
         self.acls.get(acl).is_some()
     }
 
-    #[must_use]
     pub fn acl_count(&self) -> usize {
         self.acls.len()
     }
 
-    #[must_use]
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
         self.credentials(user).find(|(stored, _)| *stored == mechanism).map(|(_, credential)| credential)
     }
@@ -111,13 +107,11 @@ impl Access {
     }
 
     /// The number of users that have a credential.
-    #[must_use]
     pub fn user_count(&self) -> usize {
         self.users.len()
     }
 
     /// The bytes of the [`SaltSecret`]. They are empty until the first credential is stored.
-    #[must_use]
     pub fn secret(&self) -> &[u8] {
         self.secret.as_ref().map_or(&[], |secret| &secret.0)
     }

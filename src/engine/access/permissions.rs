@@ -34,13 +34,11 @@ struct Restricted {
 }
 
 impl Permissions {
-    #[must_use]
     pub const fn unrestricted() -> Self {
         Self(None)
     }
 
     /// The permissions of a principal that connects from `address`.
-    #[must_use]
     pub fn new(access: Arc<Access>, policy: &Policy, principal: &Principal, address: IpAddr) -> Self {
         if principal.is_operator() || policy.super_users.contains(principal) {
             return Self::unrestricted();
@@ -50,19 +48,16 @@ impl Permissions {
     }
 
     /// Whether ACLs are off or do not apply to this principal.
-    #[must_use]
     pub const fn is_unrestricted(&self) -> bool {
         self.0.is_none()
     }
 
     /// Whether the operation is allowed on the resource, which need not exist.
-    #[must_use]
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.0.as_ref().is_none_or(|caller| caller.allows(operation, (resource_type, PatternType::Literal, name)))
     }
 
     /// Whether the operation is allowed on at least one possible resource of this type (KIP-679, C-100).
-    #[must_use]
     pub fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
         self.0.as_ref().is_none_or(|caller| {
             let mut own = caller.own_acls(resource_type).filter(|acl| acl.covers_operation(operation));
@@ -72,7 +67,6 @@ impl Permissions {
     }
 
     /// The authorized operations of KIP-430: bit `n` is set if the operation with code `n` is allowed.
-    #[must_use]
     pub fn operations(&self, resource_type: ResourceType, name: &str) -> i32 {
         let allowed =
             resource_type.operations().iter().filter(|operation| self.allows(**operation, resource_type, name));

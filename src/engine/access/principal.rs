@@ -12,42 +12,35 @@ pub struct Principal(Arc<str>);
 
 impl Principal {
     /// An authenticated user.
-    #[must_use]
     pub fn user(name: &str) -> Self {
         Self(format!("User:{name}").into())
     }
 
     /// A client that did not authenticate.
-    #[must_use]
     pub fn anonymous() -> Self {
         Self::user("ANONYMOUS")
     }
 
     /// The operator, who acts through the configuration, on loopback or with the admin token. ACLs do not apply to it.
-    #[must_use]
     pub fn operator() -> Self {
         Self(OPERATOR.into())
     }
 
     /// Parses `Type:name`. It never returns the operator.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         (text.contains(':') && text != OPERATOR).then(|| Self(text.into()))
     }
 
-    #[must_use]
     pub fn is_operator(&self) -> bool {
         self.as_str() == OPERATOR
     }
 
     /// The type and the name.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// The name without the type.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.0.split_once(':').map_or("", |(_, name)| name)
     }

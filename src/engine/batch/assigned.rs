@@ -13,7 +13,6 @@ pub struct AssignedBatch {
 }
 
 impl AssignedBatch {
-    #[must_use]
     pub fn new(batch: &Bytes, base_offset: Offset, leader_epoch: i32) -> Self {
         let at = batch.len().min(HEADER_BYTES);
         let mut head = batch.get(..at).unwrap_or_default().to_vec();

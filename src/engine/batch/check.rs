@@ -81,19 +81,16 @@ impl Rejection {
     }
 
     /// The batch exceeds even [`CodecBudget::MAX`].
-    #[must_use]
     pub fn over_budget() -> Self {
         Self::invalid("the records decompress to more than 16 GiB, or need too much memory to decompress")
     }
 
     /// The batch is valid, but no memory is free to recompress it. The client retries.
-    #[must_use]
     pub fn busy() -> Self {
         Self::early(Refusal::KafkaStorageError, "too many batches are being recompressed: send it again")
     }
 
     /// The batch exceeds `max.message.bytes` (T-331, T-341).
-    #[must_use]
     pub fn too_large() -> Self {
         Self::early(Refusal::MessageTooLarge, "the batch is larger than max.message.bytes")
     }

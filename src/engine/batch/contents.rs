@@ -45,7 +45,6 @@ impl<'a> Contents<'a> {
     }
 
     /// The uncompressed size in bytes.
-    #[must_use]
     pub fn size(&self) -> usize {
         self.bytes.len()
     }

@@ -18,7 +18,6 @@ pub struct Search {
 }
 
 /// Returns the distinct values of the record header `key` in one complete, validated batch.
-#[must_use]
 pub fn header_values(batch: &[u8], key: &[u8], search: &Search) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     let Some(header) = Header::read(batch) else { return found };

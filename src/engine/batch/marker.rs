@@ -35,7 +35,6 @@ pub struct ReadMarker {
 }
 
 /// Encodes a complete control batch, including its checksum (T-401).
-#[must_use]
 pub fn write(
     marker: &Marker,
     base_offset: Offset,
@@ -72,7 +71,6 @@ pub fn write(
 
 /// Decodes a control batch. Returns `None` for any other batch, for one that compaction emptied, and for an invalid key
 /// or value. A newer version is read as the newest known one (T-403).
-#[must_use]
 pub fn read(batch: &[u8]) -> Option<ReadMarker> {
     let header = Header::read(batch)?;
     if !header.is_control() || header.codec() != 0 || header.count < 1 {

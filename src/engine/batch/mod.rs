@@ -73,7 +73,6 @@ pub struct Header {
 
 impl Header {
     /// Reads the header at the front of `bytes`; `None` if there are fewer than 61 bytes.
-    #[must_use]
     pub fn read(bytes: &[u8]) -> Option<Self> {
         Some(Self {
             base_offset: i64::from_be_bytes(field(bytes, 0)?),
@@ -93,78 +92,65 @@ impl Header {
     }
 
     /// Returns the size of the whole batch, or `None` if the length field is too small for a v2 batch.
-    #[must_use]
     pub fn size(&self) -> Option<usize> {
         let size = usize::try_from(self.batch_length).ok()?.checked_add(LENGTH_PREFIX_BYTES)?;
         (size >= HEADER_BYTES).then_some(size)
     }
 
-    #[must_use]
     pub fn last_offset(&self) -> Offset {
         self.base_offset.saturating_add(i64::from(self.last_offset_delta))
     }
 
     /// Offset after the last record.
-    #[must_use]
     pub fn next_offset(&self) -> Offset {
         self.last_offset().saturating_add(1)
     }
 
     /// Compression codec, 0 for none.
-    #[must_use]
     pub fn codec(&self) -> i16 {
         self.attributes & 0x7
     }
 
-    #[must_use]
     pub fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
     }
 
     /// Whether the batch is a control batch (a marker).
-    #[must_use]
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL != 0
     }
 
     /// Whether the timestamps are the broker's.
-    #[must_use]
     pub fn is_log_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
     }
 
     /// The timestamp of a record with this delta; in a batch of LogAppendTime, the batch's own (T-345).
-    #[must_use]
     pub fn record_timestamp(&self, delta: i64) -> i64 {
         if self.is_log_append_time() { self.max_timestamp } else { self.base_timestamp.wrapping_add(delta) }
     }
 
     /// The timestamp of the first record. Where compaction has replaced that, it is the largest timestamp.
-    #[must_use]
     pub fn first_timestamp(&self) -> i64 {
         if self.has_delete_horizon() || self.count == 0 { self.max_timestamp } else { self.record_timestamp(0) }
     }
 
     /// Whether the base timestamp is a delete horizon (left by compaction).
-    #[must_use]
     pub fn has_delete_horizon(&self) -> bool {
         self.attributes & DELETE_HORIZON != 0
     }
 
-    #[must_use]
     pub fn producer(&self) -> Option<Producer> {
         (self.producer_id >= 0).then_some(Producer { id: self.producer_id, epoch: self.producer_epoch })
     }
 
     /// Sequence of the last record, wrapped at 2^31 (T-351); -1 where the batch has none.
-    #[must_use]
     pub fn last_sequence(&self) -> i32 {
         if self.base_sequence < 0 { -1 } else { add_sequence(self.base_sequence, self.last_offset_delta) }
     }
 }
 
 /// Adds to a sequence number, which wraps from `i32::MAX` to 0 (T-351).
-#[must_use]
 pub fn add_sequence(sequence: i32, delta: i32) -> i32 {
     sequence.wrapping_add(delta) & i32::MAX
 }
@@ -190,7 +176,6 @@ pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
 }
 
 /// Returns the CRC-32C from the attributes to the end of the batch, or 0 if `batch` is too short.
-#[must_use]
 pub fn checksum(batch: &[u8]) -> u32 {
     batch.get(CHECKSUMMED_FROM..).map_or(0, crc32c::crc32c)
 }

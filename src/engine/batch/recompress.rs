@@ -49,7 +49,6 @@ impl CompressionType {
     }
 
     /// Returns the codec to recompress with, or `None` if a batch with `codec` is stored unchanged.
-    #[must_use]
     pub fn instead_of(self, codec: i16) -> Option<i16> {
         let wanted = match self {
             Self::AsSent => return None,

@@ -37,7 +37,6 @@ enum Bytes<'a> {
 }
 
 /// Iterates over the first batch in `batch`, compressed or not. A truncated header yields no records.
-#[must_use]
 pub fn records(batch: &[u8], budget: CodecBudget) -> Records<'_> {
     let Some(header) = Header::read(batch) else {
         return Records { header: NO_HEADER, left: 0, bytes: Bytes::Broken(RecordsError::Record) };

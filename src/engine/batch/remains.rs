@@ -14,7 +14,6 @@ const SUMMED_FROM: usize = FRONT_BYTES + 4;
 const POLYNOMIAL: u32 = 0x82F6_3B78;
 
 /// Encodes the fields that the checksum does not cover.
-#[must_use]
 pub fn front(header: &Header) -> [u8; FRONT_BYTES] {
     let mut bytes = [0; FRONT_BYTES];
     super::patch(&mut bytes, header.base_offset, header.leader_epoch);
@@ -27,7 +26,6 @@ pub fn front(header: &Header) -> [u8; FRONT_BYTES] {
 ///
 /// Wider damage passes for one bit with a chance of the batch's bits in 2^32. That is enough to trust the header of the
 /// result, and all of a marker, but records need a second source.
-#[must_use]
 pub fn unflip(batch: &[u8]) -> Option<Vec<u8>> {
     let stored = u32::from_be_bytes(field(batch, FRONT_BYTES)?);
     let (found, mut mended) = (checksum(batch), batch.to_vec());
@@ -50,7 +48,6 @@ pub fn unflip(batch: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Returns the marker of one of `producers` that has the checksum which the damaged bytes still hold.
-#[must_use]
 pub fn marker_by_checksum(damaged: &[u8], producers: &[Producer], leader_epoch: i32) -> Option<[u8; MARKER_BYTES]> {
     let header = Header::read(damaged).filter(|_| damaged.len() == MARKER_BYTES)?;
     let stored_epoch = i32::from_be_bytes(field(damaged, 73)?);
@@ -72,7 +69,6 @@ pub fn marker_by_checksum(damaged: &[u8], producers: &[Producer], leader_epoch: 
 
 /// Returns a batch without records or producer that takes up `offsets`, of which there must be 1 to 2^31. Clients read
 /// across it as they do across a batch that compaction has emptied.
-#[must_use]
 pub fn gap(offsets: &Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> Vec<u8> {
     let delta = offsets.end.saturating_sub(offsets.start).saturating_sub(1);
     let mut bytes = [0; HEADER_BYTES];

@@ -24,13 +24,11 @@ impl KeyId {
     const DIGESTED: u8 = 0xff;
 
     /// Returns the encoded id. No id is a prefix of another.
-    #[must_use]
     pub fn bytes(&self) -> &[u8] {
         Self::at_front(&self.0)
     }
 
     /// Returns the encoded id with which `bytes` begin.
-    #[must_use]
     pub fn at_front(bytes: &[u8]) -> &[u8] {
         let length = bytes.first().map_or(0, |first| usize::from(*first).min(DIGEST_BYTES));
         bytes.get(..=length).unwrap_or_default()
@@ -140,7 +138,6 @@ impl Survivors {
         self.records = self.records.saturating_add(1);
     }
 
-    #[must_use]
     pub fn count(&self) -> i32 {
         self.count
     }
@@ -184,7 +181,6 @@ pub fn thin(
 }
 
 /// Returns the batch without any record (T-555).
-#[must_use]
 pub fn header_only(batch: &[u8], header: &Header) -> Vec<u8> {
     let attributes = header.attributes & !(CODEC | DELETE_HORIZON);
     let front = batch.get(..HEADER_BYTES).unwrap_or_default().to_vec();

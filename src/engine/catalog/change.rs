@@ -41,7 +41,6 @@ type Changed = Option<(Arc<Topic>, TopicSettings)>;
 
 impl Catalog {
     /// Validates a request and returns one result per resource, in request order.
-    #[must_use]
     pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, CatalogError>> {
         let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
         for resource in resources {

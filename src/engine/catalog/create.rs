@@ -40,7 +40,6 @@ pub enum Creator {
 
 impl CreateTopic {
     /// Returns a request that uses all of the broker's defaults (M-229).
-    #[must_use]
     pub fn by_defaults(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -55,7 +54,6 @@ impl CreateTopic {
 
     /// Returns the request for `__consumer_offsets`, which tools expect to exist (M-211). The topic stays empty,
     /// because offsets are stored in `meta.db`.
-    #[must_use]
     pub fn offsets() -> Self {
         let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
         Self { partitions: Some(1), configs: vec![compact], by: Creator::Broker, ..Self::by_defaults(names::OFFSETS) }

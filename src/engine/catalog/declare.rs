@@ -36,7 +36,6 @@ pub enum Difference {
 
 impl Catalog {
     /// Compares the declarations with the existing topics.
-    #[must_use]
     pub fn declare(&self, specs: &[CreateTopic]) -> DeclarationPlan {
         let mut declared = DeclarationPlan::default();
         for spec in specs {

@@ -30,7 +30,6 @@ impl ResourceKind {
     pub const TOPIC: i8 = 2;
 
     /// Returns `None` for an unknown code, which makes the whole request invalid.
-    #[must_use]
     pub fn from_code(code: i8) -> Option<Self> {
         match code {
             Self::TOPIC => Some(Self::Topic),
@@ -65,7 +64,6 @@ pub enum ConfigSource {
 
 impl ConfigSource {
     /// Returns the protocol code.
-    #[must_use]
     pub fn code(self) -> i8 {
         match self {
             Self::Unknown => 0,
@@ -95,7 +93,6 @@ pub enum ConfigType {
 
 impl ConfigType {
     /// Returns the protocol code.
-    #[must_use]
     pub fn code(self) -> i8 {
         match self {
             Self::Unknown => 0,
@@ -201,7 +198,6 @@ pub(super) fn check_own_id(name: &str, node_id: i32) -> Result<(), CatalogError>
 
 impl TopicSettings {
     /// Returns the topic's effective configs, sorted by key. The CreateTopics response uses them too (M-226).
-    #[must_use]
     pub fn describe(&self, keys: Option<&[String]>, defaults: &Defaults) -> Vec<ConfigEntry> {
         let wanted = KeyFilter(keys);
         let known = self.visible_keys().filter(|key| wanted.has(key.name)).map(|key| self.describe_key(key, defaults));

@@ -20,7 +20,6 @@ pub struct GrowTopic {
 impl Catalog {
     /// Validates a CreatePartitions request and returns the number of partitions to add per name, in order of first
     /// appearance (M-234). The total has the same limit as in CreateTopics (M-221).
-    #[must_use]
     pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, CatalogError>)> {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for spec in specs {

@@ -71,26 +71,22 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    #[must_use]
     pub fn topic(&self, name: &str) -> Option<&Arc<Topic>> {
         self.by_name.get(name)
     }
 
     /// The topic of this id (M-202).
-    #[must_use]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.by_id.get(&id)
     }
 
     /// The topic a partition belongs to, and the partition's number in it.
-    #[must_use]
     pub fn part(&self, part: PartitionId) -> Option<(&Arc<Topic>, i32)> {
         let (id, index) = self.parts.get(&part)?;
         Some((self.by_id.get(id)?, *index))
     }
 
     /// Returns `None` if the topic or the partition does not exist.
-    #[must_use]
     pub fn part_id(&self, name: &str, index: i32) -> Option<PartitionId> {
         self.topic(name)?.part(index)
     }
@@ -105,17 +101,14 @@ impl Catalog {
         self.by_name.iter_from(name).map(|(_, topic)| topic)
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_name.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    #[must_use]
     pub fn partition_count(&self) -> usize {
         self.parts.len()
     }

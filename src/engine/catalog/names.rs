@@ -24,7 +24,6 @@ pub enum Case {
 
 impl Case {
     /// Whether the names differ, and the volume takes them for the same.
-    #[must_use]
     pub fn confuses(self, name: &str, other: &str) -> bool {
         self == Self::Ignored && name != other && name.eq_ignore_ascii_case(other)
     }
@@ -71,7 +70,6 @@ pub fn check_name(name: &str) -> Result<(), BadName> {
 }
 
 /// Whether Metadata reports the topic as internal (M-201). Clients cannot delete such a topic (M-232).
-#[must_use]
 pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }

@@ -25,7 +25,6 @@ impl std::error::Error for DamagedRow {}
 
 impl Topic {
     /// Encodes the id, name, partition ids and configs, in that order.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut row = vec![VERSION];
         row.extend_from_slice(&self.id.0);
@@ -54,7 +53,6 @@ impl Topic {
 }
 
 impl TopicSettings {
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut row = vec![VERSION];
         put_count(&mut row, self.iter().count());

@@ -38,12 +38,10 @@ pub enum Cleanup {
 }
 
 impl Cleanup {
-    #[must_use]
     pub fn deletes(self) -> bool {
         matches!(self, Self::Delete | Self::CompactAndDelete)
     }
 
-    #[must_use]
     pub fn compacts(self) -> bool {
         matches!(self, Self::Compact | Self::CompactAndDelete)
     }
@@ -116,7 +114,6 @@ impl TopicSettings {
     }
 
     /// Returns the override of this key.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.given.get(name).map(String::as_str)
     }
@@ -149,7 +146,6 @@ impl TopicSettings {
     }
 
     /// Resolves each config from the topic's override, then the broker's config, then Kafka's default.
-    #[must_use]
     pub fn in_effect(&self, levels: &BrokerLevels) -> LogSettings {
         LogSettings {
             cleanup: self.cleanup(levels),

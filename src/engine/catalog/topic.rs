@@ -20,17 +20,14 @@ pub struct Topic {
 
 impl Topic {
     /// The leader epoch of its partitions (M-239).
-    #[must_use]
     pub fn leader_epoch(&self, incarnation: i32) -> i32 {
         self.raised_epoch.unwrap_or(incarnation)
     }
 
-    #[must_use]
     pub fn part(&self, index: i32) -> Option<PartitionId> {
         self.parts.get(usize::try_from(index).ok()?).copied()
     }
 
-    #[must_use]
     pub fn partition_count(&self) -> i32 {
         i32::try_from(self.parts.len()).unwrap_or(i32::MAX)
     }
@@ -40,7 +37,6 @@ impl Topic {
     }
 
     /// Whether Metadata marks it as internal (M-201).
-    #[must_use]
     pub fn is_internal(&self) -> bool {
         names::is_internal(self.name.as_str())
     }
@@ -48,7 +44,6 @@ impl Topic {
 
 /// Whether a random UUID may be a topic id (M-202). It must not be reserved, and its base64 form must not contain '-',
 /// which a command line could mistake for an option. The caller generates ids until one passes.
-#[must_use]
 pub fn is_valid_topic_id(id: TopicId) -> bool {
     /// The six-bit value that URL-safe base64 writes as '-'.
     const DASH: u128 = 62;

@@ -104,13 +104,11 @@ impl Subscription {
     }
 
     /// Returns the configs that are set, as they were written.
-    #[must_use]
     pub const fn configs(&self) -> &BTreeMap<String, String> {
         &self.configs
     }
 
     /// Returns the entries of a DescribeConfigs response. Without `keys` it has all.
-    #[must_use]
     pub fn describe(&self, keys: &[String]) -> Vec<ConfigEntry> {
         let entry = |(name, kind, documentation): (&str, ConfigType, &'static str)| {
             let value = match name {

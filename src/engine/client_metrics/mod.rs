@@ -55,18 +55,15 @@ impl Subscriptions {
         self.0.keys().map(String::as_str)
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns a subscription. An unknown name has the defaults.
-    #[must_use]
     pub fn get(&self, name: &str) -> Arc<Subscription> {
         self.0.get(name).cloned().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn requested(&self, client: &ClientInstance) -> Requested {
         let (mut metrics, mut interval_ms) = (BTreeSet::new(), DEFAULT_INTERVAL_MS);
         for subscription in self.0.values().filter(|subscription| subscription.matches(client)) {

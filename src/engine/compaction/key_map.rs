@@ -27,7 +27,6 @@ pub struct KeyMap {
 
 impl KeyMap {
     /// Creates a map that grows to at most `max_bytes`. With a random `seed`, a producer cannot choose keys that collide.
-    #[must_use]
     pub fn new(max_bytes: usize, seed: u64) -> Self {
         let max_bytes = max_bytes.clamp(MIN_BYTES, usize::try_from(u32::MAX).unwrap_or(usize::MAX));
         let max_slots = 1_usize << (max_bytes / 4 / SLOT_BYTES).ilog2();
@@ -38,7 +37,6 @@ impl KeyMap {
     }
 
     /// Sets a key's offset. Returns false, and changes nothing, if the key is new and the map is full.
-    #[must_use]
     pub fn insert(&mut self, key: &KeyId, offset: Offset) -> bool {
         let key = key.bytes();
         if let Some(stored) = self.find(key).1.and_then(|at| self.entries.get_mut(at..)?.first_chunk_mut()) {
@@ -62,14 +60,12 @@ impl KeyMap {
         true
     }
 
-    #[must_use]
     pub fn get(&self, key: &KeyId) -> Option<Offset> {
         let at = self.find(key.bytes()).1?;
         self.entries.get(at..)?.first_chunk().copied().map(Offset::from_ne_bytes)
     }
 
     /// The memory in use.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.entries.len().saturating_add(self.slots.len().saturating_mul(SLOT_BYTES))
     }

@@ -66,7 +66,6 @@ pub struct Need {
 
 impl Compaction {
     /// Returns `None` if `cleanup.policy` lacks `compact`.
-    #[must_use]
     pub fn of(settings: &LogSettings) -> Option<Self> {
         let age_ms = Retention::of(settings).and_then(|retention| retention.age_ms);
         settings.cleanup.compacts().then(|| Self {

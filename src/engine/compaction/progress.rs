@@ -18,7 +18,6 @@ pub struct Progress {
 impl Progress {
     /// Returns a version, the fields, and a checksum of those two lines. A wrong `clean_end` could let a record outlive
     /// its tombstone.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let Self { gaps_end, clean_end, goal_end, horizon_ms } = *self;
         let lines = format!("0\n{gaps_end} {clean_end} {goal_end} {}\n", horizon_ms.unwrap_or(-1));
@@ -26,7 +25,6 @@ impl Progress {
     }
 
     /// The reverse of [`to_text`](Self::to_text); `None` for any other text.
-    #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         let mut fields = text.lines().nth(1)?.split(' ');
         let mut next = || fields.next().and_then(|field| field.parse::<i64>().ok());

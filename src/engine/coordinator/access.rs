@@ -15,7 +15,6 @@ const EXTRA_MATCHES: usize = 10_000;
 
 impl CoordinatorState {
     /// Returns ACLs and credentials, including this turn's changes. A change yields a different `Arc`.
-    #[must_use]
     pub fn access(&self) -> &Arc<Access> {
         self.next_access.as_ref().unwrap_or(&self.access)
     }

@@ -46,13 +46,11 @@ pub struct IdTakeover {
 }
 
 impl TxnClient {
-    #[must_use]
     pub fn new(client_id: Option<&str>, address: String) -> Self {
         Self { client_id: client_id.map(|name| name.chars().take(MAX_CLIENT_ID_CHARS).collect()), address }
     }
 
     /// A match suggests that the same program has restarted.
-    #[must_use]
     pub fn has_same_name_and_host(&self, other: &Self) -> bool {
         self.client_id == other.client_id && self.host() == other.host()
     }
@@ -63,7 +61,6 @@ impl TxnClient {
 }
 
 impl CoordinatorState {
-    #[must_use]
     pub fn client_of(&self, id: &TransactionalId) -> Option<&LastClient> {
         self.clients.get(id)
     }

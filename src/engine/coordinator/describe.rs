@@ -29,7 +29,6 @@ impl KafkaTxnState {
     ];
 
     /// Returns the exact spelling that tools filter by (T-811).
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -73,7 +72,6 @@ pub struct TxnFilter {
 
 impl CoordinatorState {
     /// Returns the number of matches and up to `limit` of them, with the oldest open transaction first.
-    #[must_use]
     pub fn find_txns(&self, filter: &TxnFilter, now: Now) -> (usize, Vec<TxnDescription>) {
         let mut found: Vec<(i64, &TransactionalId)> = (self.txns.iter())
             .filter(|(id, txn)| {
@@ -116,7 +114,6 @@ impl CoordinatorState {
         self.txns.iter().map(|(id, txn)| self.describe(id, txn))
     }
 
-    #[must_use]
     pub fn kafka_state(&self, id: &TransactionalId, txn: &Txn) -> KafkaTxnState {
         let completing = self.completing.get(id).is_some();
         match (&txn.state, completing) {

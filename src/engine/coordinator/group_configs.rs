@@ -43,17 +43,14 @@ impl CoordinatorState {
         }
     }
 
-    #[must_use]
     pub fn group_configs(&self, id: &GroupId) -> Arc<GroupOverrides> {
         self.group_configs.get(id).cloned().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn group_settings(&self, id: &GroupId, broker: &GroupConfig) -> GroupSettings {
         self.group_configs.get(id).map_or_else(|| GroupSettings::defaults(broker), |configs| configs.in_effect(broker))
     }
 
-    #[must_use]
     pub fn configured_groups(&self) -> Vec<GroupId> {
         self.group_configs.iter().map(|(id, _)| id.clone()).collect()
     }

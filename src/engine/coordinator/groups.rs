@@ -153,14 +153,12 @@ impl CoordinatorState {
     }
 
     /// Returns the topics of up to `limit` groups, starting at `from`.
-    #[must_use]
     pub fn group_topics(&self, from: Option<&GroupId>, limit: usize) -> Vec<(GroupId, GroupTopics)> {
         let from = from.cloned().unwrap_or_else(|| GroupId::from(""));
         self.groups.range(from, |_| true).take(limit).map(|(id, group)| (id.clone(), GroupTopics::of(group))).collect()
     }
 
     /// Whether a TxnOffsetCommit with this claim escapes the group's fencing. See [`AnyGroup::is_unguarded`].
-    #[must_use]
     pub fn is_unguarded(&self, group: &GroupId, claim: &MemberClaim) -> bool {
         self.groups.get(group).is_some_and(|group| group.is_unguarded(claim))
     }

@@ -140,13 +140,11 @@ pub enum LimitKind {
 
 impl CoordinatorState {
     /// Returns the changes that must be stored before [`Self::commit`].
-    #[must_use]
     pub fn rows(&self) -> &Rows {
         &self.rows
     }
 
     /// Returns the catalog, including this turn's changes.
-    #[must_use]
     pub fn catalog(&self) -> &Arc<Catalog> {
         self.next_catalog.as_ref().unwrap_or(&self.catalog)
     }
@@ -260,13 +258,11 @@ impl CoordinatorState {
     }
 
     /// Returns the earliest deadline of all timers.
-    #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
     /// Returns the expired timers without clearing them. A timer stays due until its state changes.
-    #[must_use]
     pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
         let due = self.deadlines.iter().take_while(|(at, _)| *at <= now_mono_ms);
         due.map(|(_, timer)| timer.clone()).collect()
@@ -288,7 +284,6 @@ impl CoordinatorState {
     }
 
     /// Lets tests inspect a timer.
-    #[must_use]
     pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
         self.deadline_of.get(timer).copied()
     }

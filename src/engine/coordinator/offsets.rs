@@ -163,7 +163,6 @@ impl CoordinatorState {
 /// Reading offsets.
 impl CoordinatorState {
     /// Returns the committed offset as consumers see it.
-    #[must_use]
     pub fn visible_offset(&self, key: &OffsetKey, require_stable: bool) -> OffsetLookup {
         if require_stable && self.pending.get(key).is_some() {
             return OffsetLookup::Unstable;
@@ -176,7 +175,6 @@ impl CoordinatorState {
     }
 
     /// Returns up to `limit` visible offsets, starting at `from`. The start offsets of share groups are among them.
-    #[must_use]
     pub fn visible_offsets(&self, from: Option<&OffsetKey>, limit: usize) -> Vec<(OffsetKey, VisibleOffset)> {
         let first = || (GroupId::from(""), PartitionId(i64::MIN));
         let visible = |(key, stored): (&OffsetKey, &StoredOffset)| {
@@ -205,7 +203,6 @@ impl CoordinatorState {
     }
 
     /// Skips groups that do not exist.
-    #[must_use]
     pub fn group_progress(&self, ids: &[GroupId], now: Now) -> Vec<GroupProgress> {
         let mut pending: BTreeMap<&GroupId, BTreeMap<PartitionId, TransactionalId>> = BTreeMap::new();
         for (txn, _, open) in self.open_transactions() {
@@ -233,7 +230,6 @@ impl CoordinatorState {
     }
 
     /// Returns the partitions for which `group` has a committed or pending offset (T-822 R).
-    #[must_use]
     pub fn parts_with_offsets(&self, group: &GroupId) -> Vec<PartitionId> {
         let from = (group.clone(), PartitionId(i64::MIN));
         let stored = self.offsets.range(from.clone(), |key| key.0 == *group).map(|(key, _)| key.1);
@@ -244,7 +240,6 @@ impl CoordinatorState {
         parts
     }
 
-    #[must_use]
     pub fn offset_keys(&self, matches: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
         self.offsets.iter().filter(|(key, _)| matches(&key.1)).map(|(key, _)| key.clone()).collect()
     }
@@ -258,13 +253,11 @@ impl CoordinatorState {
     }
 
     /// Returns the number of offsets that wait for a decision or for its markers.
-    #[must_use]
     pub fn pending_offsets(&self) -> usize {
         self.pending.len()
     }
 
     /// Whether an open or completing transaction has an offset for this key.
-    #[must_use]
     pub fn is_pending(&self, key: &OffsetKey) -> bool {
         self.pending.get(key).is_some()
     }

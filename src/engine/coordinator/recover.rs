@@ -57,7 +57,6 @@ pub enum Reconciled {
 
 impl CoordinatorState {
     /// Builds the state from the stored rows. Transaction timeouts restart at `now`, unlike in Kafka (T-704).
-    #[must_use]
     pub fn load(loaded: LoadedRows, groups: &GroupConfig, now: Now) -> Self {
         let mut coordinator = Self { catalog: Arc::new(Catalog::of(loaded.topics)), ..Self::default() };
         let mut access = Access::of(loaded.acls, loaded.credentials);

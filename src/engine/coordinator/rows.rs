@@ -123,7 +123,6 @@ impl Rows {
     }
 
     /// Returns the row that is written under `key`, if there is one.
-    #[must_use]
     pub fn get(&self, key: &RowKey) -> Option<&RowValue> {
         self.changes.get(key)?.as_ref()
     }
@@ -138,7 +137,6 @@ impl Rows {
         self.changes.iter().map(|(key, value)| (key, value.as_ref()))
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.unstaged.is_empty()
     }

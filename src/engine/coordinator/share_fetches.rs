@@ -185,7 +185,6 @@ impl CoordinatorState {
     }
 
     /// A request that has lost its session gets no positions.
-    #[must_use]
     pub fn session_view(&self, ticket: &Ticket, broker: &GroupConfig) -> SessionView {
         let key = &ticket.key;
         let settings = self.group_settings(&key.0, broker);

@@ -77,7 +77,6 @@ impl CoordinatorState {
     }
 
     /// Handles DescribeShareGroupOffsets. An unknown group has no offsets.
-    #[must_use]
     pub fn share_progress(&self, id: &GroupId) -> Vec<(PartitionId, ShareProgress)> {
         let progress = |window: &Window| ShareProgress { start: window.start(), done: window.done() };
         self.windows_of(id).map(|(part, window)| (part, progress(window))).collect()

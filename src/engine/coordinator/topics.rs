@@ -114,12 +114,10 @@ impl CoordinatorState {
     }
 
     /// Returns the catalog without this turn's changes.
-    #[must_use]
     pub fn stored_catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 
-    #[must_use]
     pub fn part(&self, part: PartitionId) -> Option<&PartitionRow> {
         self.parts.get(&part)
     }

@@ -375,7 +375,6 @@ impl CoordinatorState {
 
     /// Whether a marker is on disk whose partition was damaged at the seal. Such a marker has no known end, so a startup
     /// that repeated it would end the producer's next transaction.
-    #[must_use]
     pub fn must_retire_marker(&self, decision_id: u64, part: PartitionId) -> bool {
         let marker = self.pending_markers.get(&decision_id).and_then(|decision| decision.parts.get(&part));
         marker.is_some_and(|marker| marker.state == MarkerState::Synced && marker.sealed_end == Offset::MAX)
@@ -451,7 +450,6 @@ impl CoordinatorState {
     }
 
     /// Returns the transactional id whose current producer id this is.
-    #[must_use]
     pub fn owner_of(&self, producer_id: i64) -> Option<&TransactionalId> {
         self.owners.get(&producer_id)
     }
@@ -461,19 +459,16 @@ impl CoordinatorState {
     }
 
     /// Returns the number of transactions that are open or wait for their markers.
-    #[must_use]
     pub fn active_transactions(&self) -> usize {
         self.open_count.saturating_add(self.completing.len())
     }
 
     /// Whether the id still waits for the markers of its last decision (T-020).
-    #[must_use]
     pub fn is_completing(&self, id: &TransactionalId) -> bool {
         self.completing.get(id).is_some()
     }
 
     /// Returns the id of that decision.
-    #[must_use]
     pub fn pending_decision(&self, id: &TransactionalId) -> Option<u64> {
         self.completing.get(id).copied()
     }
@@ -484,7 +479,6 @@ impl CoordinatorState {
     }
 
     /// Returns the wall-clock start of a decided transaction, or the time of the decision if the id has moved on.
-    #[must_use]
     pub fn decided_txn_start_ms(&self, decision_id: u64, decision: &PendingMarkers) -> i64 {
         match self.txns.get(&decision.id).map(|txn| &txn.state) {
             Some(TxnState::Ended { started_wall_ms, .. })

@@ -54,7 +54,6 @@ const PARTITION_OVERHEAD_BYTES: usize = 256;
 
 impl SessionPartitions {
     /// If a partition is listed twice, the later entry wins.
-    #[must_use]
     pub fn of(fetches: Vec<PartitionFetch>) -> Self {
         let mut session = Self::default();
         session.apply(fetches, []);
@@ -134,18 +133,15 @@ impl SessionPartitions {
         }
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_order.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_order.is_empty()
     }
 
     /// Returns the approximate memory use.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }

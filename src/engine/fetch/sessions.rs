@@ -74,12 +74,10 @@ enum SessionSlot {
 }
 
 impl FetchSessionCache {
-    #[must_use]
     pub fn new(limits: SessionLimits) -> Self {
         Self { limits, ..Self::default() }
     }
 
-    #[must_use]
     pub fn is_owned_by(&self, id: i32, principal: &Principal) -> bool {
         self.sessions.get(&id).is_some_and(|cached| cached.owner == *principal)
     }
@@ -189,7 +187,6 @@ impl FetchSessionCache {
     }
 
     /// Returns the number of sessions and the total number of evictions.
-    #[must_use]
     pub fn stats(&self) -> (usize, u64) {
         (self.sessions.len(), self.evicted)
     }

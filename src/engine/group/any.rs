@@ -23,7 +23,6 @@ pub enum GroupType {
 }
 
 impl GroupType {
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Classic => "classic",
@@ -46,7 +45,6 @@ macro_rules! of_any {
 
 /// Views.
 impl AnyGroup {
-    #[must_use]
     pub fn classic(&self) -> Option<&Group> {
         match self {
             Self::Classic(group) => Some(group),
@@ -54,7 +52,6 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn consumer(&self) -> Option<&ConsumerGroup> {
         match self {
             Self::Classic(_) | Self::Share(_) => None,
@@ -62,7 +59,6 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn share(&self) -> Option<&ShareGroup> {
         match self {
             Self::Classic(_) | Self::Consumer(_) => None,
@@ -70,7 +66,6 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn group_type(&self) -> GroupType {
         match self {
             Self::Classic(_) => GroupType::Classic,
@@ -79,22 +74,18 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         of_any!(self, group => group.is_empty())
     }
 
-    #[must_use]
     pub fn member_count(&self) -> usize {
         of_any!(self, group => group.member_count())
     }
 
-    #[must_use]
     pub fn state_name(&self) -> &'static str {
         of_any!(self, group => group.state_name())
     }
 
-    #[must_use]
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
         match self {
             Self::Classic(group) => group.keeps_rebalancing(now),
@@ -104,13 +95,11 @@ impl AnyGroup {
     }
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
-    #[must_use]
     pub fn deadline(&self) -> Option<i64> {
         of_any!(self, group => group.deadline())
     }
 
     /// Returns the generation or the group epoch.
-    #[must_use]
     pub fn generation(&self) -> i32 {
         match self {
             Self::Classic(group) => group.generation(),
@@ -119,7 +108,6 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn protocol_type(&self) -> &str {
         match self {
             Self::Classic(group) => group.protocol_type(),
@@ -128,13 +116,11 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn listing(&self) -> GroupListing {
         let protocol_type = self.protocol_type().to_owned();
         GroupListing { state: self.state_name(), protocol_type, group_type: self.group_type() }
     }
 
-    #[must_use]
     pub fn describe(&self, catalog: &Catalog) -> GroupDescription {
         match self {
             Self::Classic(group) => group.describe(),
@@ -143,7 +129,6 @@ impl AnyGroup {
         }
     }
 
-    #[must_use]
     pub fn subscription(&self) -> Subscription {
         match self {
             Self::Classic(group) => group.subscription(),
@@ -167,12 +152,10 @@ impl AnyGroup {
 
     /// Whether the group has members and the request has no group metadata. Nothing then stops a consumer from
     /// committing offsets for partitions that it has lost (T-244).
-    #[must_use]
     pub fn is_unguarded(&self, claim: &MemberClaim) -> bool {
         !self.is_empty() && claims_nothing(claim)
     }
 
-    #[must_use]
     pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         match self {
             Self::Classic(group) => group.is_offset_expired(topic, offset, retention_ms, now),
@@ -182,7 +165,6 @@ impl AnyGroup {
     }
 
     /// Whether the group may be removed once it has no committed or pending offsets.
-    #[must_use]
     pub fn is_removable(&self) -> bool {
         self.classic().map_or_else(|| self.is_empty(), Group::is_removable)
     }

@@ -39,7 +39,6 @@ pub struct MemberDescription {
 impl MemberDescription {
     /// Parses a consumer assignment into topics and partitions, or returns `None`. The bytes come from the group
     /// leader, so no count in them is trusted.
-    #[must_use]
     pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
         let (_version, rest) = self.assignment.split_first_chunk::<2>()?;
         let (topics, mut rest) = rest.split_first_chunk()?;
@@ -69,19 +68,16 @@ pub(super) fn are_frequent([oldest, ..]: [Option<i64>; 3], now: Now) -> bool {
 }
 
 impl Group {
-    #[must_use]
     pub fn member_count(&self) -> usize {
         self.sessions.len()
     }
 
     /// Whether it has members, and has begun three generations within the last minute.
-    #[must_use]
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
         !self.is_empty() && are_frequent(self.rebalances, now)
     }
 
     /// The state's name, as Kafka spells it (G-461).
-    #[must_use]
     pub fn state_name(&self) -> &'static str {
         match &self.state {
             State::Empty { .. } => "Empty",
@@ -92,12 +88,10 @@ impl Group {
     }
 
     /// Returns a type such as "consumer", or "" for a simple group. It is kept when the members leave (O-652).
-    #[must_use]
     pub fn protocol_type(&self) -> &str {
         self.protocol_type.as_deref().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn describe(&self) -> GroupDescription {
         let protocol = match &self.state {
             State::Stable(stable) => Some(&*stable.elected.protocol),

@@ -109,7 +109,6 @@ impl Group {
 
     /// Runs the timers that are due (G-408), or returns `None`. A new timer may be due at once, so the caller must
     /// check [`Group::deadline`] again.
-    #[must_use]
     pub fn expire(&self, now: Now) -> Option<GroupStep> {
         if self.deadline()? > now.mono_ms {
             return None;
@@ -132,7 +131,6 @@ impl Group {
     }
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
-    #[must_use]
     pub fn deadline(&self) -> Option<i64> {
         let sessions = self.sessions.iter().filter(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| *until);
         self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()

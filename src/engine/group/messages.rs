@@ -56,7 +56,6 @@ pub enum JoinVersion {
 }
 
 impl JoinVersion {
-    #[must_use]
     pub fn of(version: i16) -> Self {
         match version {
             ..4 => Self::V0,
@@ -92,7 +91,6 @@ pub struct JoinedMember {
 
 impl JoinReply {
     /// Builds an error reply with the field values that Kafka uses (G-417).
-    #[must_use]
     pub fn refused(refusal: Refusal, member: MemberId) -> Self {
         Self {
             refusal: Some(refusal),
@@ -127,7 +125,6 @@ pub struct SyncReply {
 }
 
 impl SyncReply {
-    #[must_use]
     pub fn refused(refusal: Refusal) -> Self {
         Self { refusal: Some(refusal), protocol_type: None, protocol: None, assignment: Bytes::new() }
     }

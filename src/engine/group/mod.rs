@@ -174,7 +174,6 @@ impl Elected {
 impl Group {
     /// Creates an empty group without a protocol type. A "simple" group, which only stores offsets, stays like this
     /// (O-652). The caller must store its row.
-    #[must_use]
     pub fn new(now: Now) -> Self {
         let row = GroupRow { generation: 0, protocol_type: None, state: RowState::Empty { since_ms: now.wall_ms } };
         Self {
@@ -190,26 +189,22 @@ impl Group {
     }
 
     /// Returns the current generation, which is 0 before the first completed join.
-    #[must_use]
     pub fn generation(&self) -> i32 {
         self.generation
     }
 
     /// Whether the group has no members. Issued but unused member ids do not count.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.roster.is_empty()
     }
 
     /// Returns the durable state: the group as it was when it was last Stable or Empty (G-481).
-    #[must_use]
     pub fn row(&self) -> &Arc<GroupRow> {
         &self.row
     }
 
     /// Restores a group after a restart, with a fresh session for every member (G-482). A group that exceeds the
     /// current size limit rebalances at once (G-483).
-    #[must_use]
     pub fn from_row(row: GroupRow, config: &GroupConfig, now: Now) -> Self {
         let group = Self::restored(row, now);
         if group.roster.len() > config.max_size { group.rebalancing(now) } else { group }

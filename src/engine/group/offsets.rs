@@ -15,7 +15,6 @@ pub enum Subscription {
 
 impl Subscription {
     /// Whether the group may be reading the topic. An unknown subscription covers every topic (G-466).
-    #[must_use]
     pub fn covers(&self, topic: &TopicName) -> bool {
         match self {
             Self::Topics(topics) => topics.contains(topic),
@@ -92,7 +91,6 @@ impl Group {
     }
 
     /// Returns the topics that the members subscribe to (G-467). While no protocol is chosen, all of them count.
-    #[must_use]
     pub fn subscription(&self) -> Subscription {
         if self.is_empty() {
             return Subscription::Topics(BTreeSet::new());
@@ -116,7 +114,6 @@ impl Group {
 
     /// Whether a committed offset has expired (O-641 to O-644). None expires during a rebalance or while the
     /// subscription is unknown. The caller must keep an offset for which a transaction has a pending value (T-826).
-    #[must_use]
     pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         let counted_from_ms = match &self.state {
             State::Empty { since_ms } if self.protocol_type.is_some() => *since_ms,
@@ -130,7 +127,6 @@ impl Group {
 
     /// Whether the group may be removed once it has no committed or pending offsets (O-644, T-826). It stays while a
     /// client may still join with an issued member id.
-    #[must_use]
     pub fn is_removable(&self) -> bool {
         self.is_empty() && self.pending.is_empty()
     }

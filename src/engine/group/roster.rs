@@ -27,7 +27,6 @@ pub struct Member {
 
 impl Member {
     /// Returns empty bytes if the member does not support `protocol`.
-    #[must_use]
     pub fn metadata(&self, protocol: &str) -> Bytes {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
     }

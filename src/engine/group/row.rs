@@ -46,7 +46,6 @@ pub enum RowState {
 }
 
 impl GroupRow {
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![VERSION];
         out.extend(self.generation.to_be_bytes());
@@ -70,7 +69,6 @@ impl GroupRow {
     }
 
     /// Returns `None` if the bytes are damaged.
-    #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader(bytes);
         if reader.u8()? != VERSION {

@@ -123,7 +123,6 @@ const KEYS: [Key; 9] = [
 
 impl GroupSettings {
     /// Returns the values of a group without configs.
-    #[must_use]
     pub fn defaults(broker: &GroupConfig) -> Self {
         Self {
             consumer_session_timeout_ms: broker.consumer_session_timeout_ms,
@@ -141,12 +140,10 @@ impl GroupSettings {
 
 impl GroupOverrides {
     /// Takes stored configs. One that this release does not accept is kept, and has no effect.
-    #[must_use]
     pub fn from_stored(configs: BTreeMap<String, String>) -> Self {
         Self(configs)
     }
 
-    #[must_use]
     pub fn configs(&self) -> &BTreeMap<String, String> {
         &self.0
     }
@@ -177,7 +174,6 @@ impl GroupOverrides {
     }
 
     /// A heartbeat interval is cut to a third of its session timeout, so that one lost heartbeat removes no member.
-    #[must_use]
     pub fn in_effect(&self, broker: &GroupConfig) -> GroupSettings {
         let mut all = GroupSettings::defaults(broker);
         for key in &KEYS {
@@ -190,7 +186,6 @@ impl GroupOverrides {
     }
 
     /// Returns the entries of a DescribeConfigs response. Without `names` it has all.
-    #[must_use]
     pub fn describe(&self, names: &[String], broker: &GroupConfig) -> Vec<ConfigEntry> {
         let entry = |key: &Key| {
             let set = self.0.get(key.name).cloned();

@@ -27,13 +27,11 @@ impl LeaderEpochs {
         self.0.len() != before
     }
 
-    #[must_use]
     pub fn latest(&self) -> Option<i32> {
         self.0.last().map(|(epoch, _)| *epoch)
     }
 
     /// Returns the epoch in which `offset` was written, and all offsets of that epoch.
-    #[must_use]
     pub fn at(&self, offset: Offset) -> Option<(i32, Range<Offset>)> {
         let after = self.0.partition_point(|(_, start)| *start <= offset);
         let (epoch, start) = self.0.get(after.checked_sub(1)?)?;
@@ -41,14 +39,12 @@ impl LeaderEpochs {
     }
 
     /// The entries, oldest first.
-    #[must_use]
     pub fn entries(&self) -> &[(i32, Offset)] {
         &self.0
     }
 
     /// Returns the epoch and end offset for OffsetForLeaderEpoch (F-752), or (-1, -1) for a negative or future epoch.
     /// `current` is the leader's epoch and `end` is the log end offset.
-    #[must_use]
     pub fn end_of(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         if requested == current {
             return (current, end);
@@ -63,7 +59,6 @@ impl LeaderEpochs {
     }
 
     /// Formats `leader-epoch-checkpoint`.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = format!("0\n{}\n", self.0.len());
         for (epoch, start) in &self.0 {
@@ -73,7 +68,6 @@ impl LeaderEpochs {
     }
 
     /// Parses `leader-epoch-checkpoint`. Returns `None` if it is malformed or incomplete.
-    #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         if lines.next()? != "0" {
@@ -94,13 +88,11 @@ impl LeaderEpochs {
 }
 
 /// Formats `partition.metadata`, which has no trailing newline.
-#[must_use]
 pub fn partition_metadata(topic: TopicId) -> String {
     format!("version: 0\ntopic_id: {}", topic_id_text(topic))
 }
 
 /// Parses `partition.metadata`. Returns `None` if it is malformed or has an unknown version.
-#[must_use]
 pub fn read_partition_metadata(text: &str) -> Option<TopicId> {
     let mut lines = text.lines();
     if lines.next()? != "version: 0" {
@@ -110,7 +102,6 @@ pub fn read_partition_metadata(text: &str) -> Option<TopicId> {
 }
 
 /// Parses the output of [`topic_id_text`].
-#[must_use]
 pub fn read_topic_id(text: &str) -> Option<TopicId> {
     let six = |byte: u8| ALPHABET.iter().position(|known| *known == byte).and_then(|at| u128::try_from(at).ok());
     let mut bits = 0_u128;
@@ -122,7 +113,6 @@ pub fn read_topic_id(text: &str) -> Option<TopicId> {
 }
 
 /// Topic ids are random, so one that differs from ours in a single character is ours with damage.
-#[must_use]
 pub fn is_nearly(found: TopicId, ours: TopicId) -> bool {
     topic_id_text(found).bytes().zip(topic_id_text(ours).bytes()).filter(|(found, ours)| found != ours).count() <= 1
 }
@@ -130,7 +120,6 @@ pub fn is_nearly(found: TopicId, ours: TopicId) -> bool {
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// A topic id as Kafka's tools print it: 22 characters of URL-safe base64 without padding.
-#[must_use]
 pub fn topic_id_text(topic: TopicId) -> String {
     // 128 bits are 21 groups of six and one of two, which base64 fills up with zeros.
     let bits = u128::from_be_bytes(topic.0);

@@ -35,14 +35,12 @@ pub struct Range {
 
 impl Incarnations {
     /// Returns a history in which every number below `this` was used.
-    #[must_use]
     pub fn up_to(this: i32) -> Self {
         Self { this, earlier: Arc::new([Range { first: 0, last: this.saturating_sub(1) }]) }
     }
 
     /// Begins a new incarnation after the stored ranges `earlier` and the last incarnation `before`. A directory of an
     /// older release, which counted its startups, has only `before`.
-    #[must_use]
     pub fn begin(mut earlier: Vec<Range>, before: Option<i32>, wall_ms: i64) -> Self {
         if let Some(last) = before {
             match earlier.last_mut() {
@@ -53,7 +51,6 @@ impl Incarnations {
         Self { this: next_incarnation(before, wall_ms), earlier: earlier.into() }
     }
 
-    #[must_use]
     pub fn current(&self) -> i32 {
         self.this
     }
@@ -65,7 +62,6 @@ impl Incarnations {
     }
 
     /// Whether an earlier startup used this number.
-    #[must_use]
     pub fn is_earlier(&self, number: i32) -> bool {
         let above = self.earlier.partition_point(|range| range.first <= number);
         above.checked_sub(1).and_then(|at| self.earlier.get(at)).is_some_and(|range| number <= range.last)
@@ -73,13 +69,11 @@ impl Incarnations {
 
     /// Whether this or an earlier startup used this number. A batch with any other epoch is newer than `meta.db`, which
     /// must then be an old copy.
-    #[must_use]
     pub fn contains(&self, number: i32) -> bool {
         number == self.this || self.is_earlier(number)
     }
 
     /// Returns the ranges to store for the next startup, including the current incarnation.
-    #[must_use]
     pub fn ranges(&self) -> Vec<Range> {
         let mut ranges = self.earlier.to_vec();
         match ranges.last_mut() {
@@ -98,7 +92,6 @@ impl Incarnations {
 }
 
 /// Returns the leader epoch that the wall clock yields.
-#[must_use]
 pub fn epoch_by_clock(wall_ms: i64) -> i32 {
     wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK.into()).try_into().unwrap_or(0)
 }
@@ -109,7 +102,6 @@ pub fn epoch_by_clock(wall_ms: i64) -> i32 {
 /// takes longer to come back from a power loss. Incrementing instead would let quick restarts run ahead of the clock,
 /// and a new directory would then get a lower epoch. If the clock was set back or never set, the number increases by
 /// one.
-#[must_use]
 fn next_incarnation(before: Option<i32>, wall_ms: i64) -> i32 {
     let by_clock = epoch_by_clock(wall_ms);
     match before {

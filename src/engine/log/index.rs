@@ -74,12 +74,10 @@ pub struct GapEntry {
 
 impl GapEntry {
     /// Returns `None` if a segment at `base` cannot have that position or offset.
-    #[must_use]
     pub fn new(base: Offset, position: u64, offset: Offset) -> Option<Self> {
         Some(Self { position: position.try_into().ok()?, relative_offset: offset.checked_sub(base)?.try_into().ok()? })
     }
 
-    #[must_use]
     pub fn offset(&self, base: Offset) -> Offset {
         base.saturating_add(i64::from(self.relative_offset))
     }
@@ -131,13 +129,11 @@ impl Entry for Aborted {
 
 impl Aborted {
     /// Whether a Fetch response for `from..upper` must list this transaction (T-513, T-514).
-    #[must_use]
     pub fn touches(&self, from: Offset, upper: Offset) -> bool {
         self.last_offset >= from && self.first_offset < upper
     }
 
     /// Whether no later entry can touch anything below `upper`.
-    #[must_use]
     pub fn ends_search(&self, upper: Offset) -> bool {
         self.last_stable_offset >= upper
     }

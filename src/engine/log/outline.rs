@@ -17,7 +17,6 @@ pub struct BatchHead {
 
 impl BatchHead {
     /// How many of its records have an offset in `range`. A control batch has none.
-    #[must_use]
     pub fn records_in(&self, range: &Range<Offset>) -> i64 {
         if self.header.is_control() {
             return 0;
@@ -27,7 +26,6 @@ impl BatchHead {
     }
 
     /// Whether it belongs to one of these aborted transactions.
-    #[must_use]
     pub fn is_among(&self, aborted: &[Aborted]) -> bool {
         let Header { producer_id, base_offset, .. } = self.header;
         self.header.is_transactional() && aborted.iter().any(|txn| txn.holds(producer_id, base_offset))
@@ -36,7 +34,6 @@ impl BatchHead {
 
 impl Aborted {
     /// Whether this producer's transactional batch at `offset` belongs to the transaction.
-    #[must_use]
     pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
         self.producer_id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)
     }
@@ -63,14 +60,12 @@ pub struct TxnExtent {
 
 impl TxnExtent {
     /// Whether this producer's transactional batch at `offset` belongs to the transaction.
-    #[must_use]
     pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
         self.producer.id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)
     }
 }
 
 /// The transactions in consecutive batches, by first offset.
-#[must_use]
 pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
     let from_zero = heads.first().is_some_and(|first| first.header.base_offset == 0);
     let mut all: Vec<TxnExtent> = Vec::new();
@@ -119,7 +114,6 @@ pub struct RecordCount {
 }
 
 impl RecordCount {
-    #[must_use]
     pub fn starting_at(offset: Offset) -> Self {
         Self { range: offset..offset, ..Self::default() }
     }

@@ -22,7 +22,6 @@ pub struct SegmentSpan {
 
 impl Retention {
     /// Returns `None` if `cleanup.policy` lacks `delete` or the topic has no limit.
-    #[must_use]
     pub fn of(settings: &LogSettings) -> Option<Self> {
         let bytes = settings.retention_bytes.and_then(|bytes| u64::try_from(bytes).ok());
         let retention = Self { age_ms: settings.retention_ms, bytes };

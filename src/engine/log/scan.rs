@@ -17,7 +17,6 @@ pub struct Expected {
 
 impl Expected {
     /// Returns the requirements for the batch after this one.
-    #[must_use]
     pub fn after(header: &Header) -> Self {
         Self { next_offset: header.next_offset(), leader_epoch: header.leader_epoch }
     }
@@ -118,7 +117,6 @@ pub fn check_batch(bytes: &[u8], expected: Expected) -> Result<(Header, usize), 
 
 /// Classifies a tail whose valid batches end at `next_offset`. `witness` is an offset that the log is known to have
 /// reached durably. `more` is true if a valid batch follows the flaw.
-#[must_use]
 pub fn verdict(flaw: Option<Flaw>, next_offset: Offset, witness: Offset, more: bool) -> Verdict {
     match flaw {
         _ if next_offset < witness => Verdict::Damage,
@@ -130,7 +128,6 @@ pub fn verdict(flaw: Option<Flaw>, next_offset: Offset, witness: Offset, more: b
 
 /// Searches `window` from position `at` for a plausible header with a base offset of at least `from`. It does not
 /// verify the checksum.
-#[must_use]
 pub fn find_candidate(window: &[u8], at: usize, from: Offset) -> Option<(usize, Header)> {
     let last = window.len().checked_sub(HEADER_BYTES)?;
     (at..=last).find_map(|start| {
@@ -156,7 +153,6 @@ pub struct Scanned {
 }
 
 /// Scans a segment's tail in memory. `bytes` is everything after the synced position.
-#[must_use]
 pub fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
     let (mut at, mut expected, mut flaw) = (0_usize, start, None);
     while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {

@@ -41,7 +41,6 @@ impl FileKind {
     pub const ALL: [Self; 6] =
         [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TransactionIndex, Self::Gaps, Self::Snapshot];
 
-    #[must_use]
     pub fn suffix(self) -> &'static str {
         match self {
             Self::Log => ".log",
@@ -55,13 +54,11 @@ impl FileKind {
 }
 
 /// The file of that kind and offset: twenty digits and the suffix.
-#[must_use]
 pub fn file_name(offset: Offset, kind: FileKind) -> String {
     format!("{offset:020}{}", kind.suffix())
 }
 
 /// The reverse of [`file_name`]; `None` for any other name.
-#[must_use]
 pub fn parse_file_name(name: &str) -> Option<(Offset, FileKind)> {
     let (digits, suffix) = name.split_at_checked(20)?;
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -72,7 +69,6 @@ pub fn parse_file_name(name: &str) -> Option<(Offset, FileKind)> {
 }
 
 /// Returns the name of the file that keeps the bytes that recovery truncated at `position`.
-#[must_use]
 pub fn torn_name(base: Offset, position: u64) -> String {
     format!("{base:020}-{position}.torn")
 }
@@ -83,7 +79,6 @@ pub const JOURNAL_PARTITIONS: [i32; 2] = [0, 1];
 
 /// Returns the name of a partition's directory. It is Kafka's `topic-partition`, unless that is taken or too long. The
 /// name then has a `+`, which no topic's name has.
-#[must_use]
 pub fn partition_dir(topic: &str, partition: i32) -> String {
     if topic == JOURNAL_TOPIC && JOURNAL_PARTITIONS.contains(&partition) {
         return format!("{topic}+topic-{partition}");
@@ -107,14 +102,12 @@ fn shortened(name: &str, suffix: &str) -> String {
 
 /// Returns the name that a partition directory gets before deletion. `unique` separates repeated deletions of one name.
 /// A long name keeps its partition number, because the partitions of a topic have the same `unique`.
-#[must_use]
 pub fn deleted_dir(dir: &str, unique: u128) -> String {
     let (topic, partition) = dir.split_at(dir.rfind('-').unwrap_or(dir.len()));
     shortened(topic, &format!("{partition}.{unique:032x}-delete"))
 }
 
 /// Whether the name came from [`deleted_dir`].
-#[must_use]
 pub fn is_deleted_dir(dir: &str) -> bool {
     let unique = dir.strip_suffix("-delete").and_then(|kept| kept.rsplit_once('.')).map(|(_, unique)| unique);
     unique.is_some_and(|unique| unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit()))
@@ -142,7 +135,6 @@ pub struct SegmentStats {
 }
 
 impl SegmentStats {
-    #[must_use]
     pub fn empty(base: Offset, created_ms: i64) -> Self {
         Self {
             base,
@@ -158,7 +150,6 @@ impl SegmentStats {
     }
 
     /// Whether this batch must start the next segment.
-    #[must_use]
     pub fn must_roll(&self, batch: &Header, size: u64, settings: &SegmentSettings, now_ms: i64) -> bool {
         if self.bytes == 0 {
             return false;
@@ -201,7 +192,6 @@ impl SegmentStats {
 
     /// Returns a time index entry for the largest timestamp, unless the index has it already. A segment also gets this
     /// entry when it is rolled or closed.
-    #[must_use]
     pub fn closing_entry(&self) -> Option<TimeEntry> {
         let (timestamp, offset) = self.largest?;
         if timestamp <= self.last_time.unwrap_or(-1) {
@@ -230,7 +220,6 @@ impl SegmentStats {
 
 /// Returns `segment.ms` minus a per-partition part of `segment.jitter.ms`, so that partitions that were created
 /// together do not all roll at once.
-#[must_use]
 pub fn jittered_segment_ms(segment_ms: i64, jitter_ms: i64, part: PartitionId) -> i64 {
     // A large prime, which gives neighboring ids very different jitter.
     const STRIDE: i64 = 2_654_435_761;
@@ -239,7 +228,6 @@ pub fn jittered_segment_ms(segment_ms: i64, jitter_ms: i64, part: PartitionId) -
 }
 
 /// Returns `offset` relative to `base`, or `None` if an index entry cannot hold it.
-#[must_use]
 pub fn relative(offset: Offset, base: Offset) -> Option<i32> {
     let distance = offset.checked_sub(base)?;
     i32::try_from(distance).ok().filter(|distance| *distance >= 0)

@@ -141,7 +141,6 @@ impl Partition {
     }
 
     /// Whether all records of the producer's open transaction are below `offset`.
-    #[must_use]
     pub fn is_transaction_below(&self, producer_id: i64, offset: Offset) -> bool {
         let open = self.producers.get(&producer_id).filter(|entry| entry.open.is_some());
         open.is_none_or(|entry| entry.recent.newest().is_some_and(|batch| batch.last_offset < offset))

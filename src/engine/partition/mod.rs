@@ -60,7 +60,6 @@ pub struct ProducerState {
 }
 
 impl Partition {
-    #[must_use]
     pub fn new(log_start: Offset, log_end: Offset) -> Self {
         Self {
             log_start,
@@ -89,13 +88,11 @@ impl Partition {
         self.aborted_by(outcome, producer.id, closes, header.base_offset)
     }
 
-    #[must_use]
     pub fn log_start(&self) -> Offset {
         self.log_start
     }
 
     /// Returns the offset that the next record gets.
-    #[must_use]
     pub fn log_end(&self) -> Offset {
         self.log_end
     }
@@ -112,7 +109,6 @@ impl Partition {
 
     /// Returns the first offset of the earliest open transaction, but at least the log start (T-501, T-541 R). The last
     /// stable offset is the minimum of this and the high watermark.
-    #[must_use]
     pub fn first_unstable(&self) -> Option<Offset> {
         self.open.earliest().map(|first| first.max(self.log_start))
     }
@@ -123,7 +119,6 @@ impl Partition {
     }
 
     /// Returns all known producers, ordered by id (T-830).
-    #[must_use]
     pub fn describe(&self) -> Vec<ProducerState> {
         let describe = |(id, entry): (&i64, &ProducerEntry)| ProducerState {
             id: *id,
@@ -137,7 +132,6 @@ impl Partition {
     }
 
     /// Returns the batch or marker that compaction must keep for each producer (T-555).
-    #[must_use]
     pub fn last_writes(&self) -> BTreeMap<i64, LastWrite> {
         let last = |entry: &ProducerEntry| {
             entry.recent.newest().map_or(LastWrite::Marker(entry.epoch), |batch| LastWrite::Batch(batch.last_offset))
@@ -152,7 +146,6 @@ impl Partition {
         });
     }
 
-    #[must_use]
     pub fn producer_count(&self) -> usize {
         self.producers.len()
     }

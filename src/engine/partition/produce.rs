@@ -115,7 +115,6 @@ impl Partition {
     }
 
     /// Whether a transactional batch has a grant that is not sealed.
-    #[must_use]
     pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
         header.producer().is_some_and(|producer| self.check_grant(header, producer, txn) == Ok(Some(GrantState::Open)))
     }
@@ -182,7 +181,6 @@ impl Partition {
     }
 
     /// Whether `max_ids` producers or more are known. 0 means no limit.
-    #[must_use]
     pub fn is_at_limit(&self, max_ids: usize) -> bool {
         max_ids > 0 && self.producers.len() >= max_ids
     }

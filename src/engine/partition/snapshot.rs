@@ -55,7 +55,6 @@ struct Row {
 
 impl Partition {
     /// Encodes the producers and open transactions as of the log end.
-    #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
         let rows: Vec<Row> = self.producers.iter().flat_map(|(id, entry)| rows_of(*id, entry)).collect();
         encode(&rows)

@@ -28,7 +28,6 @@ impl Direction {
     pub const ALL: [Self; 2] = [Self::Produce, Self::Fetch];
 
     /// Returns Kafka's name of the quota.
-    #[must_use]
     pub const fn key(self) -> &'static str {
         match self {
             Self::Produce => "producer_byte_rate",
@@ -95,7 +94,6 @@ pub struct Rates {
 }
 
 impl Rates {
-    #[must_use]
     pub const fn of(self, direction: Direction) -> Option<i64> {
         match direction {
             Direction::Produce => self.produce,
@@ -133,18 +131,15 @@ impl Quotas {
         self.0.iter()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.iter().next().is_none()
     }
 
-    #[must_use]
     pub fn rates(&self, entity: &Entity) -> Rates {
         self.0.get(entity).copied().unwrap_or_default()
     }
 
     /// Finds the most specific quota for a client. Each direction is looked up on its own.
-    #[must_use]
     pub fn applied<'a>(&self, direction: Direction, user: &'a str, client_id: &'a str) -> Option<Applied<'a>> {
         let by_precedence = |name| [Name::Exactly(name), Name::Default, Name::Absent].into_iter();
         let mut candidates = by_precedence(user).flat_map(|user| by_precedence(client_id).map(move |id| (user, id)));

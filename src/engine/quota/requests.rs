@@ -137,7 +137,6 @@ impl<'a> EntityFilter<'a> {
         Ok(Self { by_type, is_strict })
     }
 
-    #[must_use]
     pub fn matches(&self, entity: &Entity) -> bool {
         let part_matches = |kind, name: &Name| match (self.by_type.get(kind), name.borrowed()) {
             (None, name) => !self.is_strict || name == Name::Absent,

@@ -42,7 +42,6 @@ pub struct Resolution {
 
 impl Resolution {
     /// An end after which only a producer that requested it with EndTxn may continue.
-    #[must_use]
     pub fn classic(outcome: Outcome, cause: EndCause) -> Self {
         Self { outcome, cause, protocol: TxnProtocol::Classic }
     }
@@ -186,13 +185,11 @@ pub enum MarkerState {
 
 impl PendingMarkers {
     /// Whether every marker is on disk, so that the row may be deleted.
-    #[must_use]
     pub fn all_synced(&self) -> bool {
         self.parts.values().all(|part| part.state == MarkerState::Synced)
     }
 
     /// Returns the time since the decision, across restarts.
-    #[must_use]
     pub fn age_ms(&self, now: Now) -> i64 {
         now.ms_since(self.decided_wall_ms, self.since_mono_ms)
     }
@@ -207,7 +204,6 @@ impl PendingMarkers {
     }
 
     /// Whether every marker is on disk or deferred, so that the producer may begin its next transaction.
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         self.parts.values().all(|part| match part.state {
             MarkerState::Synced | MarkerState::Deferred => true,
@@ -228,7 +224,6 @@ impl PendingMarkers {
     }
 
     /// Builds the request for one partition. `redo` means that the marker may already be in its log.
-    #[must_use]
     pub fn request(&self, part: &PendingMarker, coordinator_epoch: i32, redo: bool) -> MarkerRequest {
         MarkerRequest {
             producer: self.marker,
@@ -241,7 +236,6 @@ impl PendingMarkers {
     }
 
     /// Returns the time of the next attempt or of a parked marker's timeout.
-    #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         let retries = self.parts.values().filter_map(|part| match part.state {
             MarkerState::Due { at_mono_ms, .. } => Some(at_mono_ms),
@@ -253,7 +247,6 @@ impl PendingMarkers {
 }
 
 /// Returns the state after a failed attempt. The backoff doubles, so retries never become a busy loop (C-135).
-#[must_use]
 pub fn after_failure(state: MarkerState, now_mono_ms: i64) -> MarkerState {
     let tries = match state {
         MarkerState::Due { tries, .. } | MarkerState::Requested { tries } => tries.saturating_add(1),

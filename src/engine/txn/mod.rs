@@ -110,7 +110,6 @@ impl Addition {
 }
 
 impl Ongoing {
-    #[must_use]
     pub fn new(number: u64, now: Now) -> Self {
         Self {
             number,
@@ -123,14 +122,12 @@ impl Ongoing {
     }
 
     /// Returns how long the transaction has been open, across restarts.
-    #[must_use]
     pub fn age_ms(&self, now: Now) -> i64 {
         now.ms_since(self.started_wall_ms, self.since_mono_ms)
     }
 }
 
 impl Txn {
-    #[must_use]
     pub fn ongoing(&self) -> Option<&Ongoing> {
         match &self.state {
             TxnState::Ongoing(ongoing) => Some(ongoing),
@@ -139,7 +136,6 @@ impl Txn {
     }
 
     /// Returns when the open transaction times out (T-601). A restart starts the timeout again.
-    #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         self.ongoing().map(|ongoing| ongoing.since_mono_ms.saturating_add(i64::from(self.timeout_ms)))
     }

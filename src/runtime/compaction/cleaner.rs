@@ -68,7 +68,6 @@ struct Candidate {
 }
 
 impl Cleaner {
-    #[must_use]
     pub fn new(settings: CleanerSettings, router: Arc<Router>, sleeper: Sleeper) -> Self {
         Self { settings, clock: sleeper.clock(), router, sleeper, failed: BTreeMap::new() }
     }

@@ -95,7 +95,6 @@ impl JobState {
 }
 
 impl Job {
-    #[must_use]
     pub fn new(settings: Compaction, limits: PassLimits, rolls: bool) -> Self {
         let (to, answers) = channel();
         let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, (0, 0));
@@ -123,7 +122,6 @@ impl Job {
     }
 
     /// Whether the job has begun to read another opening of the log than `current`.
-    #[must_use]
     pub fn is_stale(&self, current: &LogReader) -> bool {
         self.pass.as_ref().is_some_and(|(reader, _)| !reader.is_same(current))
     }

@@ -61,7 +61,6 @@ impl InboxState {
 
 impl Inbox {
     /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
-    #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self { state: Mutex::default(), changed: Condvar::new(), clock }
     }

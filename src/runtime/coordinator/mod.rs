@@ -238,7 +238,6 @@ enum AfterCommit {
 }
 
 impl Coordinator {
-    #[must_use]
     pub fn new(
         state: CoordinatorState,
         store: Box<dyn CoordinatorStore>,
@@ -320,7 +319,6 @@ impl Coordinator {
     }
 
     /// Returns when the next turn is due if no message arrives.
-    #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         let timers = self.state.deadline_mono_ms();
         let waits = self.waiting.values().flatten().map(|waiting| waiting.until_mono_ms).min();
@@ -329,7 +327,6 @@ impl Coordinator {
     }
 
     /// Returns the store's error text while commits fail because the disk is full.
-    #[must_use]
     pub fn disk_full_reason(&self) -> Option<&str> {
         self.disk_full.as_deref()
     }
@@ -347,7 +344,6 @@ impl Coordinator {
         self.store.wal_bytes()
     }
 
-    #[must_use]
     pub fn into_store(self) -> Box<dyn CoordinatorStore> {
         self.store
     }

@@ -57,7 +57,6 @@ pub enum Fault {
 
 impl Fault {
     /// Returns the name that operators use for the fault.
-    #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
             Self::HoldMarkers { .. } => "hold-markers",
@@ -68,7 +67,6 @@ impl Fault {
     }
 
     /// Returns the metric label.
-    #[must_use]
     pub fn kind(&self) -> FaultKind {
         match self {
             Self::HoldMarkers { .. } => FaultKind::HoldMarkers,
@@ -143,13 +141,11 @@ struct FaultList {
 }
 
 impl Faults {
-    #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self { metrics, count: AtomicUsize::new(0), state: Mutex::default() }
     }
 
     /// Adds a fault. Returns `None` if there are already [`MAX_FAULTS`].
-    #[must_use]
     pub fn add(&self, spec: FaultSpec, now: Now) -> Option<ActiveFault> {
         let FaultSpec { fault, count, duration_ms, operator } = spec;
         self.change(now, |state| {
@@ -169,13 +165,11 @@ impl Faults {
     }
 
     /// Returns the active faults, oldest first.
-    #[must_use]
     pub fn active(&self, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| state.active.clone())
     }
 
     /// Removes one fault, or all for `None`. The caller must release the markers that they hold.
-    #[must_use]
     pub fn remove(&self, number: Option<u64>, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| {
             state.active.extract_if(.., |fault| number.is_none_or(|number| fault.number == number)).collect()
@@ -183,7 +177,6 @@ impl Faults {
     }
 
     /// Whether any fault may apply to requests of this API.
-    #[must_use]
     pub fn affects(&self, api: i16) -> bool {
         self.is_any()
             && self.state.lock().active.iter().any(|active| match &active.fault {
@@ -193,7 +186,6 @@ impl Faults {
     }
 
     /// Returns the number and error code of a matching fault. The caller must then call [`Faults::trigger`].
-    #[must_use]
     pub fn error_for(&self, request: &RequestPattern, now: Now) -> Option<(u64, i16)> {
         self.find(now, |fault| match fault {
             Fault::Error(requests, code) if requests.matches(request) => Some(*code),
@@ -202,7 +194,6 @@ impl Faults {
     }
 
     /// Whether the response to this executed request must be dropped. If so, the fault counts as triggered.
-    #[must_use]
     pub fn loses_response(&self, request: &RequestPattern, now: Now) -> bool {
         let found = self.find(now, |fault| match fault {
             Fault::LoseAnswer(requests) if requests.matches(request) => Some(()),
@@ -212,7 +203,6 @@ impl Faults {
     }
 
     /// Triggers the fault once. Returns false if it has expired or another request has used it up.
-    #[must_use]
     pub fn trigger(&self, number: u64, now: Now) -> bool {
         self.change(now, |state| {
             let Some(active) = state.active.iter_mut().find(|active| active.number == number) else { return false };
@@ -223,7 +213,6 @@ impl Faults {
     }
 
     /// If a fault matches this commit, returns the monotonic time until which its markers are held back.
-    #[must_use]
     pub fn hold_markers(&self, id: &TransactionalId, decision_id: u64, now: Now) -> Option<i64> {
         if !self.is_any() {
             return None;
@@ -244,7 +233,6 @@ impl Faults {
         })
     }
 
-    #[must_use]
     pub fn is_disk_full(&self, now: Now) -> bool {
         let is_disk_full = |fault: &Fault| (*fault == Fault::DiskFull).then_some(());
         self.find(now, is_disk_full).is_some()
@@ -283,12 +271,10 @@ impl Faults {
 
 impl Broker {
     /// Returns `None` unless fault injection is enabled.
-    #[must_use]
     pub fn faults(&self) -> Option<&Arc<Faults>> {
         self.faults.as_ref()
     }
 
-    #[must_use]
     pub fn simulates_full_disk(&self) -> bool {
         self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
     }

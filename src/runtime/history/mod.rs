@@ -58,7 +58,6 @@ pub struct PastFencing {
 
 impl History {
     /// Creates an empty history whose transactions use at most `max_bytes`.
-    #[must_use]
     pub fn new(clock: Clock, max_bytes: usize) -> Self {
         Self { clock, max_bytes, queue: Mutex::default(), timelines: Mutex::default(), fencings: Mutex::default() }
     }

@@ -74,7 +74,6 @@ pub enum PartitionMessage {
 
 impl PartitionMessage {
     /// Returns how many bytes the message appends, or `None` if it may need other disk work.
-    #[must_use]
     pub fn light_bytes(&self) -> Option<usize> {
         match self {
             Self::Grant(_) | Self::Seal { .. } | Self::Unseal { .. } | Self::Missed(_) => Some(0),

@@ -42,7 +42,6 @@ pub(super) struct Postponed {
 }
 
 impl UnverifiedTotal {
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }

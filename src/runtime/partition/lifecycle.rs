@@ -66,7 +66,6 @@ impl Reread {
 const ORPHAN: u64 = u64::MAX;
 
 /// Returns the abort marker for a transaction that the coordinator does not know.
-#[must_use]
 pub fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, MarkerRequest) {
     let request = MarkerRequest {
         producer,
@@ -89,7 +88,6 @@ enum LifecycleState {
 
 impl Lifecycle {
     /// Creates a partition that is opened at its first message.
-    #[must_use]
     pub fn unloaded(
         part: PartitionId,
         source: PartitionSource,
@@ -100,7 +98,6 @@ impl Lifecycle {
     }
 
     /// Wraps an owner that recovery has loaded.
-    #[must_use]
     pub fn loaded(owner: PartitionOwner, settings: PartitionSettings, shared: Arc<SharedPartition>) -> Self {
         let (part, state) = (owner.part(), LifecycleState::Loaded(Box::new(owner)));
         Self::in_state(part, state, settings, shared)
@@ -165,7 +162,6 @@ impl Lifecycle {
     }
 
     /// Whether the partition has work to retry, because it lacked disk space or file descriptors, or a read failed.
-    #[must_use]
     pub fn waits_for_space(&self) -> bool {
         let behind = match &self.state {
             LifecycleState::Loaded(owner) => owner.waits_for_space(),
@@ -177,7 +173,6 @@ impl Lifecycle {
     }
 
     /// Creates a partition that recovery found damaged.
-    #[must_use]
     pub fn damaged(
         part: PartitionId,
         why: String,
@@ -191,7 +186,6 @@ impl Lifecycle {
         lifecycle
     }
 
-    #[must_use]
     pub fn why_damaged(&self) -> Option<&str> {
         match &self.state {
             LifecycleState::Damaged(why, _) => Some(why),
@@ -199,12 +193,10 @@ impl Lifecycle {
         }
     }
 
-    #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    #[must_use]
     pub fn dir(&self) -> Option<&Path> {
         match &self.state {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => Some(&source.dir),
@@ -214,22 +206,18 @@ impl Lifecycle {
     }
 
     /// Whether a turn with these messages is short and waits for no disk, so that any thread may run it.
-    #[must_use]
     pub fn is_light(&self, messages: &[PartitionMessage], now: Now) -> bool {
         matches!(&self.state, LifecycleState::Loaded(owner) if !self.waits_for_space() && owner.is_light(messages, now))
     }
 
-    #[must_use]
     pub fn is_loaded(&self) -> bool {
         matches!(self.state, LifecycleState::Loaded(_))
     }
 
-    #[must_use]
     pub fn is_unloaded(&self) -> bool {
         matches!(self.state, LifecycleState::Unloaded(_))
     }
 
-    #[must_use]
     pub fn unopened(&self) -> Option<&PartitionSource> {
         match &self.state {
             LifecycleState::Unloaded(source) => Some(source),
@@ -237,7 +225,6 @@ impl Lifecycle {
         }
     }
 
-    #[must_use]
     pub fn damaged_row(&self) -> Option<PartitionRow> {
         match &self.state {
             LifecycleState::Damaged(_, source) => Some(source.row),

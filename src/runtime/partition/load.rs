@@ -152,7 +152,6 @@ impl PartitionOwner {
     }
 
     /// Returns the transactions that are open in the log. Recovery compares them with the coordinator's.
-    #[must_use]
     pub fn open_transactions(&self) -> Vec<Producer> {
         self.engine.open_transactions().map(|open| open.producer).collect()
     }
@@ -208,7 +207,6 @@ impl Rebuild {
 }
 
 impl PartitionSource {
-    #[must_use]
     pub fn leader_epoch(&self, settings: &PartitionSettings) -> i32 {
         self.topic.leader_epoch(settings.incarnation)
     }
@@ -263,7 +261,6 @@ impl PartitionSource {
 }
 
 impl PartitionOwner {
-    #[must_use]
     pub fn into_source(self) -> PartitionSource {
         self.source
     }

@@ -158,7 +158,6 @@ impl PartitionOwner {
         self.shared.publish(self.view());
     }
 
-    #[must_use]
     pub fn waits_for_space(&self) -> bool {
         self.memory == MemoryState::Ahead
     }
@@ -181,18 +180,15 @@ impl PartitionOwner {
         self.log.set_settings(config.log);
     }
 
-    #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    #[must_use]
     pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
         self.engine.has_open_grant(header, txn)
     }
 
     /// Returns the log end in memory, which may not be on disk yet.
-    #[must_use]
     pub fn log_end(&self) -> Offset {
         self.engine.log_end()
     }

@@ -53,7 +53,6 @@ pub struct OldestOpen {
 }
 
 impl Published {
-    #[must_use]
     pub fn open(
         log_start: Offset,
         high_watermark: Offset,
@@ -63,7 +62,6 @@ impl Published {
         Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
     }
 
-    #[must_use]
     pub fn unavailable(availability: Availability) -> Self {
         Self { availability, log_start: -1, high_watermark: -1, last_stable: -1, oldest_open: None }
     }
@@ -82,7 +80,6 @@ pub struct SharedPartition {
 }
 
 impl SharedPartition {
-    #[must_use]
     pub fn unloaded(leader_epoch: i32) -> Self {
         Self {
             leader_epoch,
@@ -94,13 +91,11 @@ impl SharedPartition {
         }
     }
 
-    #[must_use]
     pub fn published(&self) -> Published {
         *self.published.borrow()
     }
 
     /// How many producers the partition knew after its last turn.
-    #[must_use]
     pub fn producers(&self) -> usize {
         self.producers.load(Ordering::Relaxed)
     }
@@ -109,13 +104,11 @@ impl SharedPartition {
         self.producers.store(count, Ordering::Relaxed);
     }
 
-    #[must_use]
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.published.subscribe()
     }
 
     /// Returns `None` until the partition is loaded.
-    #[must_use]
     pub fn reader(&self) -> Option<LogReader> {
         self.reader.lock().clone()
     }
@@ -172,7 +165,6 @@ impl SharedPartition {
     }
 
     /// Returns the offset below which the log is as safe as `durability` requires.
-    #[must_use]
     pub fn synced_end(&self) -> Offset {
         Offset::try_from(self.flush_queue.position()).unwrap_or(0)
     }

@@ -77,13 +77,11 @@ impl Broker {
 
 impl Transfer {
     /// Bytes that are not sent yet.
-    #[must_use]
     pub fn remaining(&self) -> usize {
         self.source.as_ref().map_or(0, |source| source.extent.bytes.saturating_sub(self.sent))
     }
 
     /// Whether the records were deleted meanwhile. They can still be sent, but their disk space is not free until then.
-    #[must_use]
     pub fn is_deleted(&self) -> bool {
         self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from) || source.extent.is_removed())
     }

@@ -49,7 +49,6 @@ const SETTLE_BYTES: u64 = if cfg!(simulator) { 48 << 10 } else { 4 << 20 };
 const SETTLE_BYTES_PER_FILE: u64 = SETTLE_BYTES / 8;
 
 /// Whether a name in the data directory is a journal file, or holds entries saved for a damaged partition.
-#[must_use]
 pub fn is_journal_file(name: &str) -> bool {
     FILES.contains(&name) || is_kept_file(name)
 }
@@ -112,7 +111,6 @@ impl Queued {
 
 impl Group {
     /// Whether [`write`](Self::write) has anything to do.
-    #[must_use]
     pub fn has_file(&self) -> bool {
         self.slot.is_some()
     }
@@ -129,7 +127,6 @@ impl Group {
 
 impl Journal {
     /// Whether an entry of this size can be queued now.
-    #[must_use]
     pub fn accepts(&self, bytes: usize) -> bool {
         self.halves.is_some() && bytes <= SMALL_BYTES && self.queued_bytes < QUEUE_BYTES
     }
@@ -169,19 +166,16 @@ impl Journal {
         self.last_entry
     }
 
-    #[must_use]
     pub fn last_entry(&self) -> u64 {
         self.last_entry
     }
 
     /// The number of the last entry that has left the queue.
-    #[must_use]
     pub fn last_taken(&self) -> u64 {
         self.last_entry - self.queue.len() as u64
     }
 
     /// Whether replay would find this log's end in the journal, and would therefore remove markers beyond it.
-    #[must_use]
     pub fn tracks_end(&self, part: PartitionId) -> bool {
         self.halves.as_ref().is_some_and(|halves| halves.ends.contains_key(&part))
     }
@@ -222,7 +216,6 @@ impl Journal {
     }
 
     /// Whether enough has been written to settle, or the other half waits for it.
-    #[must_use]
     pub fn is_settlement_due(&self) -> bool {
         let enough = SETTLE_BYTES.max(SETTLE_BYTES_PER_FILE * self.unsettled_logs.len() as u64);
         self.halves.as_ref().is_some_and(|halves| halves.unsettled_bytes >= enough || !halves.is_other_settled())
@@ -248,7 +241,6 @@ impl Journal {
     }
 
     /// Whether the idle half should be extended before anything is settled.
-    #[must_use]
     pub fn must_grow(&self) -> bool {
         self.halves.as_ref().is_some_and(Halves::must_grow)
     }

@@ -165,7 +165,6 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
 const KEPT_GROUP_ENTRIES: usize = 32;
 
 /// Whether a name in the data directory is that of a file with the entries of a damaged partition.
-#[must_use]
 pub fn is_kept_file(name: &str) -> bool {
     parse_kept_name(name).is_some()
 }

@@ -70,7 +70,6 @@ impl Log {
     }
 
     /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
-    #[must_use]
     pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
         self.stats.filter(|stats| !self.is_overdue(stats)).is_some_and(|stats| match last {
             Some(last) => {
@@ -287,26 +286,22 @@ impl SyncJob {
     }
 
     /// The offset below which the log is durable when this job is done.
-    #[must_use]
     pub fn end(&self) -> Offset {
         self.end.offset
     }
 
     /// The job's end as a position in the files.
-    #[must_use]
     pub fn position(&self) -> LogPosition {
         self.end
     }
 
     /// Whether the directory must be flushed too.
-    #[must_use]
     pub fn has_new_segment(&self) -> bool {
         self.dir.is_some()
     }
 
     /// Combines this job with the next one of the same log. If their segments differ, the roll has flushed the older
     /// one.
-    #[must_use]
     pub fn merge(self, later: Self) -> Self {
         Self { dir: later.dir.or(self.dir), ..later }
     }

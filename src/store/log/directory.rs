@@ -146,7 +146,6 @@ pub fn remove_leftovers(
 
 /// Whether the directory's last leader epoch is unreadable or not in `starts`. `meta.db` may then be older than the
 /// log.
-#[must_use]
 pub fn is_from_unknown_start(disk: &dyn Disk, dir: &Path, starts: &Incarnations) -> bool {
     latest_epoch(disk, dir).is_none_or(|epoch| !starts.is_earlier(epoch))
 }
@@ -171,7 +170,6 @@ pub fn dirs_with_records(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
 }
 
 /// Whether a name has the form `topic-index`.
-#[must_use]
 pub fn is_partition(name: &str) -> bool {
     let parts = name.rsplit_once('-');
     parts.is_some_and(|(topic, index)| !topic.is_empty() && index.parse::<u32>().is_ok())

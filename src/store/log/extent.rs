@@ -185,7 +185,6 @@ fn add_header(sum: u32, header: &Header) -> u32 {
 
 impl Extent {
     /// Whether the file has left the log, and is open only for its readers.
-    #[must_use]
     pub fn is_removed(&self) -> bool {
         self.segment.is_removed()
     }

@@ -175,31 +175,26 @@ enum FileState {
 
 impl Log {
     /// The offset that the next batch gets.
-    #[must_use]
     pub fn next_offset(&self) -> Offset {
         self.next_offset
     }
 
     /// The offset below which the log is known to be durable.
-    #[must_use]
     pub fn synced_offset(&self) -> Offset {
         self.synced.offset
     }
 
     /// The base offset of the oldest segment.
-    #[must_use]
     pub fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(self.active.base, |segment| segment.base)
     }
 
     /// The number of bytes after the last checkpoint, which recovery would have to verify.
-    #[must_use]
     pub fn unverified_bytes(&self) -> u64 {
         self.unverified_bytes
     }
 
     /// Returns a reader, which also sees later appends.
-    #[must_use]
     pub fn reader(&self) -> LogReader {
         LogReader::new(Arc::clone(&self.shared))
     }
@@ -210,7 +205,6 @@ impl Log {
     }
 
     /// The highest leader epoch in the log.
-    #[must_use]
     pub fn leader_epoch(&self) -> Option<i32> {
         self.shared.epochs.read().latest()
     }

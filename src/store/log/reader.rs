@@ -82,7 +82,6 @@ impl LogReader {
     }
 
     /// Whether both readers come from the same `Log` value. A reload creates a new one.
-    #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
@@ -100,13 +99,11 @@ impl LogReader {
     }
 
     /// The base offset of the oldest segment. The log start may be higher.
-    #[must_use]
     pub fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(0, |segment| segment.base)
     }
 
     /// Returns where the leader epoch `requested` ends (F-752).
-    #[must_use]
     pub fn epoch_end(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         self.shared.epochs.read().end_of(requested, current, end)
     }

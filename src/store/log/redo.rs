@@ -37,7 +37,6 @@ pub struct Redo {
 }
 
 impl Redo {
-    #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartitionRow) -> Self {
         let point =
             row.point.map(|at| LogPosition { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });

@@ -79,12 +79,10 @@ impl LogReader {
     }
 
     /// The total size of all segments, without indexes.
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         self.shared.segments().iter().map(|segment| segment.bytes()).sum()
     }
 
-    #[must_use]
     pub fn segment_count(&self) -> usize {
         self.shared.segments().len()
     }
@@ -92,7 +90,6 @@ impl LogReader {
 
 impl Log {
     /// Describes all segments, oldest first.
-    #[must_use]
     pub fn extents(&self) -> Vec<SegmentSpan> {
         spans(&self.shared.segments(), self.next_offset)
     }
@@ -103,13 +100,11 @@ impl Log {
         self.shared.expired(retention, limit, self.next_offset, now_ms)
     }
 
-    #[must_use]
     pub fn active_base(&self) -> Offset {
         self.active.base
     }
 
     /// Whether [`drop_below`](Self::drop_below) would drop a segment.
-    #[must_use]
     pub fn drops_below(&self, log_start: Offset) -> bool {
         self.shared.segments().get(1).is_some_and(|second| second.base <= log_start)
     }

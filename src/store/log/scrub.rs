@@ -26,7 +26,6 @@ pub struct Scrub {
 
 impl Scrub {
     /// `limit` must be a batch boundary that the log has reached.
-    #[must_use]
     pub fn new(reader: LogReader, from: Offset, limit: Offset) -> Self {
         Self { reader, from, limit, current: None, layout: 0 }
     }
@@ -54,7 +53,6 @@ impl Scrub {
     }
 
     /// An offset from which another scrub would repeat no finished segment.
-    #[must_use]
     pub fn resumes_at(&self) -> Offset {
         self.from
     }

@@ -28,7 +28,6 @@ pub struct LogSpan {
 }
 
 impl Log {
-    #[must_use]
     pub fn span(&self) -> LogSpan {
         let (active, bytes) = (self.active.base, self.active.bytes());
         LogSpan { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
@@ -63,7 +62,6 @@ impl TxnIndexCopies {
     }
 
     /// Returns the entries of `file`, the index of the segment at `base`, whose markers are below `end`.
-    #[must_use]
     pub fn trim(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
         let end = end.unwrap_or(Offset::MAX);
         let entries = file.chunks_exact(Aborted::BYTES).map_while(Aborted::decode);
@@ -80,13 +78,11 @@ impl TxnIndexCopies {
         kept
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.copied.is_empty()
     }
 
     /// Returns the content of the counts file.
-    #[must_use]
     pub fn counts(&self) -> String {
         counts_text(self.copied.iter().copied())
     }

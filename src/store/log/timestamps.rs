@@ -36,7 +36,6 @@ pub enum TimestampSearch {
 }
 
 impl TimestampSearch {
-    #[must_use]
     pub fn found(self) -> Option<TimestampOffset> {
         match self {
             Self::Found(found) => Some(found),

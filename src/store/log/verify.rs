@@ -58,12 +58,10 @@ pub struct Finding {
 }
 
 impl Finding {
-    #[must_use]
     pub fn damage(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
         Self { kind: FindingKind::Damage, path, byte, what: what.into() }
     }
 
-    #[must_use]
     pub fn unfinished(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
         Self { kind: FindingKind::Unfinished, ..Self::damage(path, byte, what) }
     }

@@ -19,7 +19,6 @@ struct PowerState {
 
 impl Power {
     /// The number of changes so far.
-    #[must_use]
     pub fn spent(&self) -> u64 {
         self.0.lock().spent
     }
@@ -35,7 +34,6 @@ impl Power {
         self.0.lock().off_at = None;
     }
 
-    #[must_use]
     pub fn is_off(&self) -> bool {
         let state = self.0.lock();
         state.off_at.is_some_and(|at| state.spent >= at)

@@ -328,7 +328,6 @@ pub struct StoreWithReserve {
 }
 
 impl StoreWithReserve {
-    #[must_use]
     pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, is_pinned: IsPinned) -> Self {
         Self { store, space, is_pinned }
     }

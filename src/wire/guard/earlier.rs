@@ -23,7 +23,6 @@ pub struct Earlier {
 }
 
 /// Whether requests of this version are decoded by way of [`rewrite`].
-#[must_use]
 pub const fn is_rewritten(api: Api, version: i16) -> bool {
     matches!(
         (api, version),
@@ -51,13 +50,11 @@ pub fn rewrite(api: Api, version: i16, body: &[u8]) -> Result<Earlier, Malformed
     Ok(Earlier { body: out.into(), flags })
 }
 
-#[must_use]
 pub fn spell(id: TopicId) -> String {
     Uuid::from_bytes(id.0).simple().to_string()
 }
 
 /// Returns the id that a rewritten request has in the place of a name.
-#[must_use]
 pub fn spelled_id(name: &str) -> Uuid {
     Uuid::try_parse(name).unwrap_or_default()
 }

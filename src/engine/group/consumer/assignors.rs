@@ -22,12 +22,10 @@ pub enum Assignor {
 }
 
 impl Assignor {
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         [Self::Uniform, Self::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Uniform => "uniform",

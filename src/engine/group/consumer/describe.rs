@@ -38,19 +38,16 @@ pub struct ConsumerMemberDescription {
 }
 
 impl ConsumerGroup {
-    #[must_use]
     pub fn member_count(&self) -> usize {
         self.members.len()
     }
 
     /// Whether it has members, and has begun three epochs within the last minute.
-    #[must_use]
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
         !self.is_empty() && are_frequent(self.rebalances, now)
     }
 
     /// The state's name, as Kafka spells it.
-    #[must_use]
     pub fn state_name(&self) -> &'static str {
         if self.is_empty() {
             "Empty"
@@ -61,7 +58,6 @@ impl ConsumerGroup {
         }
     }
 
-    #[must_use]
     pub fn describe(&self, catalog: &Catalog) -> ConsumerDescription {
         let describe = |member: &Arc<ConsumerMember>| ConsumerMemberDescription {
             member: member.id.clone(),
@@ -81,7 +77,6 @@ impl ConsumerGroup {
     }
 
     /// Describes it in the terms of a classic group, with the assignor as its protocol.
-    #[must_use]
     pub fn describe_as_classic(&self, catalog: &Catalog) -> GroupDescription {
         let describe = |member: &Arc<ConsumerMember>| MemberDescription {
             member: member.id.clone(),

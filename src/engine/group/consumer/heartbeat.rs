@@ -74,7 +74,6 @@ pub struct HeartbeatError {
 }
 
 impl HeartbeatError {
-    #[must_use]
     pub fn new(refusal: Refusal, message: impl Into<String>) -> Self {
         Self { refusal, message: Some(message.into()) }
     }

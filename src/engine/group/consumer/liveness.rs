@@ -54,13 +54,11 @@ pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
 
 impl ConsumerGroup {
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
-    #[must_use]
     pub fn deadline(&self) -> Option<i64> {
         self.presence.values().map(|presence| presence.deadline().0).min()
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
-    #[must_use]
     pub fn expire(&self, around: Surroundings<'_>) -> Option<ConsumerStep> {
         let mut draft = self.draft(around);
         for (id, presence) in self.presence.iter() {

@@ -115,12 +115,10 @@ impl ConsumerGroup {
         }
     }
 
-    #[must_use]
     pub fn epoch(&self) -> i32 {
         self.epoch
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }

@@ -32,12 +32,10 @@ impl ConsumerGroup {
     }
 
     /// Whether the claim is that of a member of the consumer protocol.
-    #[must_use]
     pub fn has_member_epoch(&self, claim: &MemberClaim) -> bool {
         self.members.get(&claim.member).is_some_and(|member| !member.is_classic())
     }
 
-    #[must_use]
     pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
         let mut seen = BTreeSet::new();
         let distinct = self.members.values().filter(|member| seen.insert(Arc::as_ptr(&member.subscribed)));
@@ -46,7 +44,6 @@ impl ConsumerGroup {
 
     /// Whether a committed offset has expired. Unlike in Kafka, an empty group's retention starts when its last member
     /// left, so a short stop does not cost the offsets of quiet partitions.
-    #[must_use]
     pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         let from_ms = if self.is_empty() { offset.committed_ms.max(self.empty_since_ms) } else { offset.committed_ms };
         now.wall_ms >= offset.expires_ms.unwrap_or_else(|| from_ms.saturating_add(retention_ms))

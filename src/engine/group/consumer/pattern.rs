@@ -34,7 +34,6 @@ impl Pattern {
     }
 
     /// Whether it matches the whole name.
-    #[must_use]
     pub fn matches(&self, topic: &TopicName) -> bool {
         self.0.is_match(topic.as_str())
     }

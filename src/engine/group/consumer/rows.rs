@@ -42,14 +42,12 @@ enum Content {
 
 impl ConsumerGroup {
     /// Returns the group's own row. While it has members, an earlier release must not expire its offsets.
-    #[must_use]
     pub fn row(&self) -> GroupRow {
         self.classic_row(RowState::Empty { since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX } })
     }
 
     /// Returns the member rows to write (`Some`) or delete (`None`) when `before` becomes `after`. Either is `None` if
     /// the group is not of this type then.
-    #[must_use]
     pub fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> Vec<(MemberId, Option<Vec<u8>>)> {
         let mut rows = Vec::new();
         let epoch = after.map(Self::epoch);
@@ -68,7 +66,6 @@ impl ConsumerGroup {
     }
 
     /// Restores a group with fresh timers. Returns `None` if no head fits `row`, which is then a classic group.
-    #[must_use]
     pub fn from_rows(row: &GroupRow, members: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
         let RowState::Empty { since_ms } = row.state else { return None };
         if !members.contains(&MemberRow(Content::Head { epoch: row.generation })) {
@@ -132,7 +129,6 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
 
 impl MemberRow {
     /// Returns `None` if the bytes are damaged.
-    #[must_use]
     pub fn decode(id: MemberId, bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader(bytes);
         let content = match (reader.u8()?, reader.u8()?, id.is_empty()) {
@@ -153,7 +149,6 @@ impl MemberRow {
     }
 
     /// Returns the member id in the row's key.
-    #[must_use]
     pub fn id(&self) -> MemberId {
         match &self.0 {
             Content::Head { .. } => MemberId::from(""),

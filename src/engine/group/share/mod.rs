@@ -100,7 +100,6 @@ pub struct ShareStep {
 }
 
 /// Whether a group or a member may have this id.
-#[must_use]
 pub fn is_valid_id(id: &str) -> bool {
     !id.trim().is_empty() && id.len() <= MAX_ID_BYTES
 }
@@ -123,13 +122,11 @@ impl ShareHeartbeat {
 }
 
 impl ShareGroup {
-    #[must_use]
     pub fn new(now: Now) -> Self {
         Self { epoch: 1, left_wall_ms: now.wall_ms, members: Arc::default() }
     }
 
     /// Returns the wall-clock time since which the group has had no members. It is not before the last startup.
-    #[must_use]
     pub fn empty_since_ms(&self) -> Option<i64> {
         self.is_empty().then_some(self.left_wall_ms)
     }
@@ -200,12 +197,10 @@ impl ShareGroup {
     }
 
     /// Returns the end of the first session to time out, in monotonic milliseconds.
-    #[must_use]
     pub fn deadline(&self) -> Option<i64> {
         self.members().map(ShareMember::deadline).min()
     }
 
-    #[must_use]
     pub fn epoch(&self) -> i32 {
         self.epoch
     }
@@ -214,29 +209,24 @@ impl ShareGroup {
         self.members.values().map(Arc::as_ref)
     }
 
-    #[must_use]
     pub fn member_count(&self) -> usize {
         self.members.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
     /// The state's name, as Kafka spells it.
-    #[must_use]
     pub fn state_name(&self) -> &'static str {
         if self.is_empty() { "Empty" } else { "Stable" }
     }
 
-    #[must_use]
     pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
         self.members().flat_map(|member| member.names.iter()).cloned().collect()
     }
 
     /// Describes it in the terms of a classic group. No member owns a partition.
-    #[must_use]
     pub fn describe_as_classic(&self) -> GroupDescription {
         let describe = |member: &ShareMember| MemberDescription {
             member: member.id.clone(),
@@ -279,7 +269,6 @@ impl ShareStep {
 
 impl ShareMember {
     /// Returns all partitions of the member's topics.
-    #[must_use]
     pub fn assignment(&self, catalog: &Catalog) -> Vec<TopicParts> {
         let whole = |topic: &Arc<Topic>| TopicParts {
             id: topic.id,

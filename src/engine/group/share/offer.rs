@@ -19,7 +19,6 @@ pub struct Offer {
 impl Offer {
     /// Describes whole batches that were read for `covered`, of which nothing below `from` is to be delivered. `aborted` has the producer id and first offset of each
     /// transaction to leave out, in the order of the offsets. Clients of share groups do not filter those themselves.
-    #[must_use]
     pub fn of(covered: Range<Offset>, from: Offset, bytes: &[u8], aborted: &[(i64, Offset)]) -> Self {
         let (mut ahead, mut aborting) = (aborted.iter().peekable(), BTreeSet::new());
         let mut batches = Vec::new();
@@ -37,14 +36,12 @@ impl Offer {
     }
 
     /// Counts the offsets that could be acquired.
-    #[must_use]
     pub fn records(&self) -> i64 {
         self.batches.iter().map(|batch| batch.end.saturating_sub(batch.start)).sum()
     }
 }
 
 /// Returns the position of the batches in `bytes` from the first to the last that has an acquired record.
-#[must_use]
 pub fn bytes_to_send(bytes: &[u8], acquired: &[Acquired]) -> Range<usize> {
     let Some((first, last)) = acquired.first().zip(acquired.last()) else { return 0..0 };
     let overlaps =

@@ -23,7 +23,6 @@ pub enum SessionEpoch {
 }
 
 impl SessionEpoch {
-    #[must_use]
     pub fn of(epoch: i32) -> Self {
         match epoch {
             0 => Self::Open,

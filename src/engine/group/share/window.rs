@@ -68,7 +68,6 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    #[must_use]
     pub fn of(records: i32, finishes_batch: bool) -> Self {
         Self { records: records.into(), finishes_batch, used: 0 }
     }
@@ -104,12 +103,10 @@ struct Taking<'a> {
 
 /// Views and the stored form.
 impl Window {
-    #[must_use]
     pub fn starting_at(start: Offset) -> Self {
         Self { runs: BTreeMap::new(), end: start, at_wall_ms: 0 }
     }
 
-    #[must_use]
     pub fn from_row(row: WindowRow) -> Self {
         let state =
             |count: Option<i16>| count.map_or(RecordState::Done, |deliveries| RecordState::Available { deliveries });
@@ -133,18 +130,15 @@ impl Window {
     }
 
     /// Returns the share-partition start offset.
-    #[must_use]
     pub fn start(&self) -> Offset {
         self.runs.keys().next().copied().unwrap_or(self.end)
     }
 
-    #[must_use]
     pub fn stored_wall_ms(&self) -> i64 {
         self.at_wall_ms
     }
 
     /// Counts the runs beyond the few that any window may have. Records that are acknowledged out of order add to them.
-    #[must_use]
     pub fn fragments(&self) -> usize {
         self.runs.len().saturating_sub(8)
     }
@@ -157,13 +151,11 @@ impl Window {
     }
 
     /// Counts the offsets above the start that are done.
-    #[must_use]
     pub fn done(&self) -> i64 {
         let done = self.runs_in(self.start()..self.end).filter(|(_, state)| **state == RecordState::Done);
         done.map(|(offsets, _)| length(&offsets)).sum()
     }
 
-    #[must_use]
     pub fn position(&self, settings: &GroupSettings) -> Position {
         match self.runs.iter().find(|(_, state)| matches!(state, RecordState::Available { .. })) {
             Some((first, _)) => Position::At(*first),
@@ -173,7 +165,6 @@ impl Window {
     }
 
     /// Returns when the first lock times out, in monotonic milliseconds.
-    #[must_use]
     pub fn deadline(&self) -> Option<i64> {
         let until = |state: &RecordState| match state {
             RecordState::Acquired { until_mono_ms, .. } => Some(*until_mono_ms),
@@ -182,7 +173,6 @@ impl Window {
         self.runs.values().filter_map(until).min()
     }
 
-    #[must_use]
     pub fn has_locks_of(&self, holder: &MemberId) -> bool {
         self.runs.values().any(|state| matches!(state, RecordState::Acquired { member, .. } if member == holder))
     }

@@ -88,7 +88,6 @@ struct Group {
 impl Pass {
     /// Begins a pass up to the segment boundary `end`. Below it, all transactions must be complete, their markers and a
     /// recovery point must be durable, and `producers` must be current.
-    #[must_use]
     pub fn new(
         reader: LogReader,
         settings: Compaction,
@@ -149,7 +148,6 @@ impl Pass {
     }
 
     /// Whether retention has removed a segment that the pass has yet to finish. An error then does not mean damage.
-    #[must_use]
     pub fn is_overtaken(&self) -> bool {
         self.segments.get(self.at).is_some_and(|segment| segment.base < self.reader.first_base())
     }

@@ -55,7 +55,6 @@ impl Change {
     }
 
     /// Returns the size of the replaced segments and that of their replacement.
-    #[must_use]
     pub fn bytes(&self) -> (u64, u64) {
         let sizes = |new: &Replacement| (new.old.iter().map(|old| old.bytes()).sum(), new.stats.bytes);
         self.replacement.as_ref().map_or((0, 0), sizes)
@@ -99,7 +98,6 @@ fn parse_swap_name(name: &str) -> Option<Range<Offset>> {
 }
 
 /// Whether the file records a swap that may be unfinished.
-#[must_use]
 pub fn is_swap_file(name: &str) -> bool {
     parse_swap_name(name).is_some()
 }
@@ -116,7 +114,6 @@ pub(in crate::store::log) struct SwapGate {
 impl LogReader {
     /// Returns a number that changes whenever compaction replaces segments. Two reads belong together, such as records
     /// and their aborted transactions, only if it is the same before the first and after the second.
-    #[must_use]
     pub fn layout(&self) -> u64 {
         self.shared.gate.count.load(Ordering::SeqCst)
     }

@@ -128,25 +128,21 @@ pub fn plan(
 
 impl LogPlan {
     /// The plan for a log that cannot be repaired.
-    #[must_use]
     pub fn refused(why: String) -> Self {
         Self { obstacle: Some(why), ..Self::default() }
     }
 
     /// Whether the plan gives up any offsets.
-    #[must_use]
     pub fn has_losses(&self) -> bool {
         self.mends.iter().any(|mend| matches!(mend.kind, MendKind::Lost(_) | MendKind::Truncated))
     }
 
     /// Whether [`apply`](Self::apply) leaves a sound log.
-    #[must_use]
     pub fn is_complete(&self, losses: Losses) -> bool {
         self.obstacle.is_none() && self.unknown.is_empty() && (losses == Losses::Accept || !self.has_losses())
     }
 
     /// Whether [`apply_lossless`](Self::apply_lossless) changes anything.
-    #[must_use]
     pub fn has_lossless_part(&self) -> bool {
         self.obstacle.is_none() && self.edits.has_lossless()
     }
