@@ -1,4 +1,4 @@
-//! The name of every file that oncelog writes in a data directory. docs/format.md describes their contents.
+//! The name of every file that oncelog writes in a data directory. docs/contributing/format.md describes them.
 //!
 //! A new file needs a row in [`IN_ROOT`] or [`IN_PARTITION`]. Otherwise `oncelog restore --replace` takes it for
 //! someone else's and refuses the directory, and `oncelog backup` leaves it out.

@@ -1,4 +1,4 @@
-//! The encoding of groups and entries, as described in docs/format.md.
+//! The encoding of groups and entries, as described in docs/contributing/format.md.
 
 use bytes::{Buf, BufMut};
 

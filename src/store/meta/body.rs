@@ -1,4 +1,4 @@
-//! Encodes and decodes the `body` columns. docs/format.md describes each field.
+//! Encodes and decodes the `body` columns. docs/contributing/format.md describes each field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

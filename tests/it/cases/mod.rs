@@ -1,4 +1,5 @@
-//! Failures that users of other brokers and clients reported. Each test is named after its case in docs/kafka-behavior.md.
+//! Failures that users of other brokers and clients reported. Each test is named after its case in
+//! docs/contributing/kafka-behavior.md.
 
 mod groups;
 mod late;

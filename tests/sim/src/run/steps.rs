@@ -105,7 +105,7 @@ impl Run {
         true
     }
 
-    /// The number of the group at the front of the first half, read as docs/format.md describes it.
+    /// The number of the group at the front of the first half, read as docs/contributing/format.md describes it.
     fn first_group(&self) -> Option<u64> {
         let mut number = [0; 8];
         let disk = &self.harness.disk;
