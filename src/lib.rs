@@ -4,24 +4,19 @@
 
 pub mod api;
 pub mod auth;
-pub mod backup;
 pub mod cli;
 pub mod client;
 pub mod clock;
 pub mod config;
-pub mod demo;
-pub mod dev_certs;
-pub mod doctor;
+mod duration;
 pub mod engine;
 pub mod http;
 mod http_client;
 pub mod known_bugs;
 pub mod metrics;
 pub mod net;
-pub mod repair;
 pub mod runtime;
 pub mod server;
 pub mod store;
 pub mod telemetry;
-pub mod verify;
 pub mod wire;

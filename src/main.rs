@@ -6,13 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use oncelog::cli::{self, Command, Credentials, fault, txn};
+use oncelog::cli::{self, Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
 use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Dependencies;
-use oncelog::telemetry;
-use oncelog::{backup, demo, dev_certs, doctor, repair, server, verify};
+use oncelog::{server, telemetry};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 #[global_allocator]

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
 
-/// A part of `src/`: the modules of this crate it may name, and words it may not hold at all.
+/// A part of `src/`: the parts that it may name, and words it may not hold at all. A part inside another part has only
+/// its own rules, and may be named only where it is listed itself.
 struct Layer {
     part: &'static str,
     may_use: &'static [&'static str],
@@ -79,29 +80,38 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "cli",
-        may_use: &["cli", "auth", "engine", "client", "http", "clock", "config"],
+        may_use: &["cli", "auth", "auth/dev_certs", "engine", "client", "http", "clock", "config", "duration"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
-        part: "backup",
-        may_use: &["backup", "cli", "http", "store", "engine", "clock", "config"],
+        part: "cli/backup",
+        may_use: &["cli/backup", "cli", "http", "store", "engine", "clock", "config"],
         may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
     },
-    Layer { part: "doctor", may_use: &["doctor", "cli", "client", "config"], may_not_hold: &["std::fs", "rusqlite"] },
+    Layer {
+        part: "cli/doctor",
+        may_use: &["cli/doctor", "cli", "client", "config"],
+        may_not_hold: &["std::fs", "rusqlite"],
+    },
     // It may use `std::fs` for its own state file.
-    Layer { part: "demo", may_use: &["demo", "cli", "client", "config"], may_not_hold: &["rusqlite"] },
+    Layer { part: "cli/demo", may_use: &["cli/demo", "cli", "client", "config"], may_not_hold: &["rusqlite"] },
     // Reads what a broker stored by the store's own code, with no broker there.
     Layer {
-        part: "verify",
-        may_use: &["verify", "backup", "cli", "store", "engine", "clock"],
+        part: "cli/verify",
+        may_use: &["cli/verify", "cli/backup", "cli", "store", "engine", "clock"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
     Layer {
-        part: "repair",
-        may_use: &["repair", "verify", "backup", "cli", "store", "engine", "clock"],
+        part: "cli/repair",
+        may_use: &["cli/repair", "cli/verify", "cli/backup", "cli", "store", "engine", "clock"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite", "std::fs"],
     },
-    Layer { part: "dev_certs", may_use: &["auth", "clock", "config"], may_not_hold: &["rusqlite", "tokio"] },
+    Layer {
+        part: "auth/dev_certs",
+        may_use: &["auth", "clock", "config"],
+        may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
+    },
+    Layer { part: "duration", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs", "tokio"] },
     Layer { part: "http_client", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
     Layer { part: "clock", may_use: &["engine"], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
     Layer { part: "config", may_use: &["config", "engine"], may_not_hold: &["kafka_protocol", "rusqlite", "tokio"] },
@@ -220,15 +230,49 @@ fn in_part(path: &Path, part: &str) -> bool {
     path.starts_with(Path::new("src").join(part)) || path == Path::new("src").join(format!("{part}.rs"))
 }
 
-fn misuse(layer: &Layer, line: &str) -> Vec<String> {
+/// Returns the innermost layer that covers a file or a module.
+fn layer_of(path: &Path) -> Option<&'static Layer> {
+    LAYERS.iter().filter(|layer| in_part(path, layer.part)).max_by_key(|layer| layer.part.len())
+}
+
+/// Returns what the `crate::` and `super::` paths in a line of `file` name, as paths below `src`.
+fn named(file: &Path, line: &str) -> Vec<PathBuf> {
+    let module = if file.ends_with("mod.rs") { file.parent().unwrap().to_owned() } else { file.with_extension("") };
+    let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
+    let mut found = Vec::new();
+    for (at, _) in line.match_indices("crate::").chain(line.match_indices("super::")) {
+        let rest = &line[at..];
+        let (path, rest) = rest.split_at(rest.find(|c| !is_in_path(c)).unwrap_or(rest.len()));
+        let mut target = module.clone();
+        for name in path.split("::") {
+            match name {
+                "crate" => target = PathBuf::from("src"),
+                "super" => target = target.parent().unwrap().to_owned(),
+                _ => target.push(name),
+            }
+        }
+        match rest.strip_prefix('{').filter(|_| path.ends_with("::")) {
+            Some(list) => found.extend(
+                list.split(',').map(|item| target.join(item.trim().replace("::", "/").trim_end_matches(['}', ';']))),
+            ),
+            None => found.push(target),
+        }
+    }
+    found
+}
+
+fn misuse(file: &Path, line: &str) -> Vec<String> {
+    let Some(layer) = layer_of(file) else { return Vec::new() };
     let part = layer.part;
+    if line.contains("crate::{") {
+        return vec![format!("`{part}`: one `use crate::…` a module, so that what it uses can be seen")];
+    }
     let mut wrong = Vec::new();
-    for used in line.split("crate::").skip(1) {
-        let module = used.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
-        if module.is_empty() {
-            wrong.push(format!("`{part}`: one `use crate::…` a module, so that what it uses can be seen"));
-        } else if !layer.may_use.contains(&module) && module.starts_with(char::is_lowercase) {
-            wrong.push(format!("`{part}` may not use `{module}`"));
+    for target in named(file, line) {
+        let top = target.iter().nth(1).unwrap_or_default().to_string_lossy();
+        let used = layer_of(&target).map_or(&*top, |layer| layer.part);
+        if used != part && !layer.may_use.contains(&used) && used.starts_with(char::is_lowercase) {
+            wrong.push(format!("`{part}` may not use `{used}`"));
         }
     }
     let held = layer.may_not_hold.iter().filter(|word| line.contains(**word));
@@ -240,10 +284,8 @@ fn misuse(layer: &Layer, line: &str) -> Vec<String> {
 fn layers_point_one_way() {
     let mut wrong = Vec::new();
     for (path, text) in rust("src").iter().filter(|(path, _)| !is_test(path)) {
-        for layer in LAYERS.iter().filter(|layer| in_part(path, layer.part)) {
-            for (n, line) in code(text) {
-                wrong.extend(misuse(layer, line).iter().map(|what| format!("{}:{n}: {what}", path.display())));
-            }
+        for (n, line) in code(text) {
+            wrong.extend(misuse(path, line).iter().map(|what| format!("{}:{n}: {what}", path.display())));
         }
     }
     none(&wrong);
@@ -261,7 +303,7 @@ fn every_part_has_its_layer() {
 
 #[test]
 fn the_layer_check_sees_what_it_should() {
-    let engine = &LAYERS[0];
+    let engine = Path::new("src/engine/mod.rs");
     for (line, seen) in [
         ("use crate::engine::batch;", 0),
         ("use crate::clock::Clock;", 1),
@@ -272,6 +314,17 @@ fn the_layer_check_sees_what_it_should() {
         ("tokio::spawn(crate::net::accept()).await;", 3),
     ] {
         assert_eq!(misuse(engine, line).len(), seen, "{line}");
+    }
+    for (file, line, seen) in [
+        ("src/cli/topic.rs", "use crate::store::disk;", 1),
+        ("src/cli/topic.rs", "use super::{table, verify};", 1),
+        ("src/cli/backup/mod.rs", "use crate::store::disk;", 0),
+        ("src/cli/backup/mod.rs", "use super::verify::run;", 1),
+        ("src/cli/verify/report.rs", "use crate::cli::backup::differences;", 0),
+        ("src/cli/verify/report.rs", "use super::super::repair::run;", 1),
+        ("src/cli/doctor/mod.rs", "use crate::server::start;", 1),
+    ] {
+        assert_eq!(misuse(Path::new(file), line).len(), seen, "{file}: {line}");
     }
 }
 

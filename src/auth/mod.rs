@@ -5,6 +5,7 @@
 
 pub mod advice;
 pub mod certificate;
+pub mod dev_certs;
 mod exchange;
 mod jwks;
 pub mod oauth;

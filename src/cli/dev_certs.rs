@@ -1,12 +1,25 @@
-//! Flags of `oncelog dev-certs`.
+//! `oncelog dev-certs` creates certificates for tests.
 
 use clap::Args;
 
-use crate::config::certificate_host;
+use crate::auth::dev_certs::{ensure, hosts};
+use crate::config::{CERTS_DIR, Config, certificate_host};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct DevCerts {
     /// A host name or IP address to include besides localhost and the advertised hosts; may be repeated
     #[arg(long = "host", value_name = "NAME", value_delimiter = ',', value_parser = certificate_host)]
     pub hosts: Vec<String>,
+}
+
+/// Returns the text to print.
+pub fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
+    let written = ensure(&config.data_dir, &[more_hosts, &hosts(config)].concat())?;
+    let done =
+        if written.is_empty() { "everything is kept".to_owned() } else { format!("wrote {}", written.join(", ")) };
+    Ok(format!(
+        "{}: {done}\nThe broker uses them with tls.dev_certs = true and listeners.external.protocol = \"SSL\" or \"SASL_SSL\".\n\
+         Clients trust ca.crt. With client.crt and client.key they are User:CN=client.\n",
+        config.data_dir.join(CERTS_DIR).display()
+    ))
 }

@@ -1,29 +1,29 @@
 //! The command line.
 //!
-//! Each group of commands has one file. `clap` prints the doc comments of its flags and subcommands as their help
+//! Each group of commands has one file or folder. `clap` prints the doc comments of its flags and subcommands as their help
 //! texts. [`settings`] has the flags that override the broker's settings.
 
 mod acl;
-mod backup;
+pub mod backup;
 mod broker;
 pub mod client_metrics;
 mod completions;
 mod credentials;
-mod demo;
-mod dev_certs;
-mod doctor;
+pub mod demo;
+pub mod dev_certs;
+pub mod doctor;
 mod errors;
 pub mod fault;
 mod group;
-mod repair;
+pub mod repair;
 mod reset;
 mod settings;
 mod table;
 mod topic;
 pub mod txn;
 mod user;
-pub(crate) mod values;
-mod verify;
+mod values;
+pub mod verify;
 
 use std::ffi::OsString;
 

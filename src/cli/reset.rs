@@ -10,6 +10,7 @@ use super::table::{escape, json, or_dash, with_header};
 use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
+use crate::duration::duration_ms;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Reset {
@@ -51,7 +52,7 @@ pub struct ResetPosition {
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub to_datetime: Option<i64>,
     /// Reset to the first record no older than DURATION, such as 2h, "1d 12h" or PT2H
-    #[arg(long, value_name = "DURATION", value_parser = values::duration_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub by_duration: Option<i64>,
 }
 

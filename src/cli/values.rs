@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use jiff::{Span, SpanRelativeTo, Timestamp};
 
 use super::reset::TopicArg;
 use crate::config::HostPort;
@@ -74,12 +74,4 @@ pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
     let time = text.parse::<Timestamp>().or_else(utc);
     let time = time.map_err(|_| "write a time such as 2026-12-24T18:00:00Z or 2026-12-24T18:00:00+01:00")?;
     Ok(time.as_millisecond())
-}
-
-/// Parses a duration such as `2h` or `PT2H`.
-pub(crate) fn duration_ms(text: &str) -> Result<i64, String> {
-    let length = text.parse::<Span>().ok().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-    let length =
-        length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());
-    length.ok_or_else(|| "write a duration such as 90s, 2h, \"1d 12h\" or PT2H".to_owned())
 }

@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::StartError;
-use crate::auth::scram;
+use crate::auth::{dev_certs, scram};
 use crate::config::{Config, DeclaredAcl};
-use crate::dev_certs;
 use crate::engine::Refusal;
 use crate::engine::access::{AclFilter, CredentialChange, Principal, ScramMechanism};
 use crate::runtime::broker::Broker;

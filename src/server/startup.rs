@@ -39,7 +39,6 @@ use super::sockets::BoundSockets;
 use super::wrong_listener::WrongListener;
 use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, ops, restart};
 use crate::api::{self, Ctx, Handlers};
-use crate::backup::refuse_unfinished;
 use crate::clock::Clock;
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
 use crate::engine::TopicId;
@@ -50,7 +49,6 @@ use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
 use crate::metrics::Metrics;
 use crate::net::Network;
-use crate::repair::refuse_interrupted;
 use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::inbox::Inbox;
@@ -77,6 +75,7 @@ use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, 
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
 use crate::store::this_boot;
+use crate::store::unfinished::{refuse_unfinished_repair, refuse_unfinished_restore};
 use crate::telemetry::{self, Traces};
 use crate::wire::Api;
 
@@ -110,7 +109,8 @@ pub(super) async fn open(
 
     // 2. Lock the data directory and read the keys.
     kafka_volume::refuse(&config.data_dir)?;
-    refuse_unfinished(&config.data_dir).and_then(|()| refuse_interrupted(&config.data_dir)).map_err(StartError)?;
+    refuse_unfinished_restore(&config.data_dir).map_err(StartError)?;
+    refuse_unfinished_repair(&config.data_dir).map_err(StartError)?;
     let lock = lock(&config.data_dir)?;
     if config.marker_sync == MarkerSync::Redo {
         tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");

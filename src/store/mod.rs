@@ -19,5 +19,6 @@ pub mod parallel;
 pub mod scrub_checkpoint;
 pub mod space;
 pub mod this_boot;
+pub mod unfinished;
 
 pub use error::StoreError;

@@ -21,6 +21,8 @@ pub const PROBE: &str = "room.tmp";
 pub const SCRUB_FILE: &str = "scrub-checkpoint";
 /// Names the partitions that `oncelog repair` is changing.
 pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
+/// Exists during `oncelog restore`, and remains if that is interrupted.
+pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
 
 /// Holds the topic's id.
 pub const METADATA_FILE: &str = "partition.metadata";

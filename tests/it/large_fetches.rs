@@ -141,7 +141,7 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
 #[test]
 fn every_kind_of_listener_sends_the_same_and_outlives_clients_that_leave() {
     let dir = tempfile::tempdir().unwrap();
-    oncelog::dev_certs::ensure(dir.path(), &[]).unwrap();
+    oncelog::auth::dev_certs::ensure(dir.path(), &[]).unwrap();
     let certs = dir.path().join("certs");
     let cert = format!("tls.cert_file={}", certs.join("server.crt").display());
     let key = format!("tls.key_file={}", certs.join("server.key").display());

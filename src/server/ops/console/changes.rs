@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{ApiError, ApiReply, ApiResult, Console, rights};
 use crate::api::join::join_all;
-use crate::cli::values::duration_ms;
+use crate::duration::duration_ms;
 use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
 use crate::engine::partition::{AdminMarker, TxnProtocol};
 use crate::engine::{Outcome, Producer, Refusal};

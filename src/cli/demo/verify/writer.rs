@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use super::checker::{PARTS, TxnTag};
 use super::shared::SharedState;
+use crate::cli::demo::workload::every;
 use crate::client::{ClientError, Producer};
-use crate::demo::workload::every;
 
 /// The interval between two transactions.
 const PERIOD: Duration = Duration::from_millis(50);

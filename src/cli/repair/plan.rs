@@ -5,7 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::cli::Repair;
+use super::Repair;
+use crate::cli::verify::{Checker, StoredPartition};
 use crate::clock::Clock;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::is_nearly;
@@ -17,7 +18,6 @@ use crate::store::log::repair::{self, Decided, LogPlan, LogState, Losses};
 use crate::store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
 use crate::store::meta::InspectedMeta;
 use crate::store::names::REPAIR_UNFINISHED;
-use crate::verify::{Checker, StoredPartition};
 
 pub(super) struct Plan<'a> {
     pub(super) found: &'a InspectedMeta,

@@ -49,18 +49,6 @@ pub fn ensure(data_dir: &Path, hosts: &[String]) -> Result<Vec<String>, String> 
     ensure_at(data_dir, hosts, Clock::system().now().wall_ms / 1_000)
 }
 
-/// Runs `oncelog dev-certs`, and returns the text to print.
-pub fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
-    let written = ensure(&config.data_dir, &[more_hosts, &hosts(config)].concat())?;
-    let done =
-        if written.is_empty() { "everything is kept".to_owned() } else { format!("wrote {}", written.join(", ")) };
-    Ok(format!(
-        "{}: {done}\nThe broker uses them with tls.dev_certs = true and listeners.external.protocol = \"SSL\" or \"SASL_SSL\".\n\
-         Clients trust ca.crt. With client.crt and client.key they are User:CN=client.\n",
-        config.data_dir.join(CERTS_DIR).display()
-    ))
-}
-
 fn ensure_at(data_dir: &Path, hosts: &[String], now_s: i64) -> Result<Vec<String>, String> {
     let mut folder = Folder { path: data_dir.join(CERTS_DIR), now_s, written: Vec::new() };
     match folder.complete(hosts) {

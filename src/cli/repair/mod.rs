@@ -8,12 +8,15 @@ mod plan;
 mod report;
 
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::{give_to_owner, is_backup, refuse_unfinished};
-use crate::cli::Repair;
+use clap::Args;
+
+use crate::cli::backup::{give_to_owner, is_backup};
+use crate::cli::verify::{self, Overlay, VerifyError};
 use crate::clock::Clock;
+use crate::engine::Offset;
 use crate::engine::coordinator::rows::Rows;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
@@ -21,28 +24,49 @@ use crate::store::disk::Disk;
 use crate::store::journal;
 use crate::store::log::free_journal_names;
 use crate::store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
-use crate::store::names::{META, REPAIR_UNFINISHED};
+use crate::store::names::META;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
-use crate::verify::{self, Overlay, VerifyError};
+use crate::store::unfinished::refuse_unfinished_restore;
 use apply::RowStore;
 use plan::Plan;
 
-/// Refuses to start a broker on a directory whose repair was interrupted.
-pub fn refuse_interrupted(data_dir: &Path) -> Result<(), String> {
-    match data_dir.join(REPAIR_UNFINISHED).exists() {
-        true => Err(format!(
-            "the repair of data_dir = {0} was interrupted: run oncelog repair {0} again, with the same flags",
-            data_dir.display()
-        )),
-        false => Ok(()),
-    }
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+pub struct Repair {
+    /// A stopped broker's data directory (default: data_dir)
+    #[arg(value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+    /// Put back the damaged or missing batches that this backup has
+    #[arg(long, value_name = "BACKUP")]
+    pub from: Option<PathBuf>,
+    /// Replace the batches that nobody has by a gap; their records are lost, and all later offsets stay
+    #[arg(long)]
+    pub give_up: bool,
+    /// Count this transaction as committed, if its marker is lost and nothing tells its outcome; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = transaction, requires = "give_up")]
+    pub commit: Vec<(String, Offset)>,
+    /// Count such a transaction as aborted; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = transaction, requires = "give_up")]
+    pub abort: Vec<(String, Offset)>,
+    /// Leave such a transaction open, because it has not ended yet; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = transaction, requires = "give_up")]
+    pub open: Vec<(String, Offset)>,
+    /// Print the plan and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+fn transaction(text: &str) -> Result<(String, Offset), String> {
+    let parsed = text.rsplit_once(':').and_then(|(dir, offset)| Some((dir.to_owned(), offset.parse().ok()?)));
+    parsed
+        .ok_or_else(|| "expected a partition and an offset as the plan prints them, such as payments-0:120".to_owned())
 }
 
 /// Repairs the directory at `root` and writes the plan and the result to `out`. Fails if any damage remains.
 pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     verify::check_access(root)?;
-    refuse_unfinished(root).map_err(VerifyError::Failed)?;
+    refuse_unfinished_restore(root).map_err(VerifyError::Failed)?;
     let _lock = if flags.dry_run { DirLock::take_shared(root) } else { DirLock::take(root).map(Some) }
         .map_err(|error| in_use(root, &error))?;
     let clock = Clock::system();

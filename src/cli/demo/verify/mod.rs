@@ -17,9 +17,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::Demo;
 use super::workload::every;
 use super::{DemoError, REPORT_INTERVAL};
-use crate::cli::Demo;
 use crate::client::Bootstrap;
 use acks::StateFile;
 use checker::Findings;

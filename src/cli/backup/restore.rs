@@ -1,7 +1,9 @@
 //! Restores a backup into a data directory.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
 
 use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{clear, refuse_backup};
@@ -10,21 +12,24 @@ use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
-use crate::store::names::{LOCK, partition_file, root_file};
+use crate::store::names::{LOCK, RESTORE_UNFINISHED, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 
-/// This file exists during a restore and remains if the restore is interrupted.
-pub(super) const UNFINISHED_FILE: &str = "restore.unfinished";
-
-/// Refuses to start a broker on a directory whose restore was interrupted.
-pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
-    if data_dir.join(UNFINISHED_FILE).exists() {
-        return Err(format!(
-            "data_dir = {0} holds a part of a backup, because its restore was interrupted: run oncelog restore BACKUP {0} again",
-            data_dir.display()
-        ));
-    }
-    Ok(())
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
+pub struct Restore {
+    /// The directory that `oncelog backup` created
+    #[arg(value_name = "BACKUP")]
+    pub backup: PathBuf,
+    /// The empty directory to restore into (default: data_dir)
+    #[arg(value_name = "DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Delete a stopped broker's data in DATA_DIR after the backup is verified; other files are kept
+    #[arg(long)]
+    pub replace: bool,
+    /// Restore a partition's files even if they have changed since the backup, so that they can be repaired
+    #[arg(long, conflicts_with = "replace")]
+    pub even_damaged: bool,
 }
 
 /// What a restore does with a broker's existing data in the destination.
@@ -94,7 +99,7 @@ pub fn restore(
         restore_file(&from, &to, &file, owner, &stop)?;
     }
     sync(&to, &manifest.files)?;
-    to.remove(Path::new(UNFINISHED_FILE)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
+    to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     Ok(format!(
         "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
          run since may have seen more than is there now: docs/backup.md says which to restart.\n",

@@ -6,12 +6,14 @@ use std::path::Path;
 
 use super::manifest::{self, Manifest};
 use super::print_progress;
-use super::restore::{OldData, UNFINISHED_FILE};
+use super::restore::OldData;
 use crate::config::CERTS_DIR;
 use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
-use crate::store::names::{LOCK, META, METADATA_FILE, STOPPED, THIS_BOOT, partition_file, root_file};
+use crate::store::names::{
+    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, STOPPED, THIS_BOOT, partition_file, root_file,
+};
 use crate::store::os_disk::OsDisk;
 
 /// A directory that holds only these names counts as empty.
@@ -54,7 +56,7 @@ pub(super) fn clear(
     let is_there = |wanted: &str| names.iter().any(|name| name == wanted);
     let mut others =
         names.iter().filter(|name| !IGNORED_NAMES.contains(&name.as_str()) && holds_backup.as_ref() != Some(*name));
-    if is_there(UNFINISHED_FILE) {
+    if is_there(RESTORE_UNFINISHED) {
         print_progress(&format!("{label} holds a part of an interrupted restore, which is removed"));
     } else if others.next().is_some() && !(old == OldData::Replace && is_there(META)) {
         return Err(format!(
@@ -63,7 +65,7 @@ pub(super) fn clear(
     }
     let wanted: BTreeSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect();
     let mut removable = Vec::new();
-    for name in names.iter().filter(|name| ![UNFINISHED_FILE, LOCK].contains(&name.as_str())) {
+    for name in names.iter().filter(|name| ![RESTORE_UNFINISHED, LOCK].contains(&name.as_str())) {
         let path = data_dir.join(name);
         if is_broker_data(&path, name).map_err(failed)? {
             removable.push(name);
@@ -71,7 +73,7 @@ pub(super) fn clear(
             return Err(format!("{} is in the way and holds more than a broker's files: move it away", path.display()));
         }
     }
-    to.create(Path::new(UNFINISHED_FILE)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;
+    to.create(Path::new(RESTORE_UNFINISHED)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;
     for name in removable {
         let path = data_dir.join(name);
         let removed = if path.is_dir() { std::fs::remove_dir_all(&path) } else { to.remove(Path::new(name)) };

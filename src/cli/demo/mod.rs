@@ -13,15 +13,18 @@ mod workload;
 use std::convert::Infallible;
 use std::future::Future;
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::{ArgAction, Args};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
-use crate::cli::Demo;
+use crate::cli::{Credentials, values};
 use crate::client::{Bootstrap, ClientError};
+use crate::config::HostPort;
 use workload::Workload;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -29,6 +32,25 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Demo {
+    /// The bootstrap servers
+    #[arg(long, value_name = "HOST:PORT,…", required = true, action = ArgAction::Set, value_delimiter = ',')]
+    #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
+    pub bootstrap: Vec<HostPort>,
+    /// Stop after N seconds (default: run until interrupted)
+    #[arg(long = "seconds", value_name = "N", allow_hyphen_values = true, value_parser = values::seconds)]
+    pub length: Option<Duration>,
+    /// Instead of the demo, check that no acknowledged transaction is lost, partial or duplicated; exit 0 if none is
+    #[arg(long)]
+    pub verify: bool,
+    /// Record acknowledged transactions in FILE, so that the next run checks them too
+    #[arg(long, value_name = "FILE", requires = "verify")]
+    pub state: Option<PathBuf>,
+    #[command(flatten)]
+    pub credentials: Credentials,
+}
 
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {

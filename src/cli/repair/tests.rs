@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::PathBuf;
 
 use super::*;
 use crate::engine::batch::Header;
 use crate::engine::log::Incarnations;
-use crate::engine::{Offset, Outcome, PartitionId, Producer};
+use crate::engine::{Outcome, PartitionId, Producer};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::harness::store::FakeDb;
@@ -16,7 +15,7 @@ use crate::store::journal::{JournaledRows, StoredJournal};
 use crate::store::log::repair::MendKind;
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::meta::{Boot, CacheTrust, DirContents};
-use crate::store::names::partition_file;
+use crate::store::names::{REPAIR_UNFINISHED, partition_file};
 use crate::store::this_boot::BootNotes;
 
 const DIR: &str = "t-0";

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::path::Path;
 
+use super::Repair;
 use super::plan::{DamagedLog, Plan};
-use crate::cli::Repair;
 use crate::engine::{Offset, Outcome};
 use crate::store::log::repair::{Incomplete, Mend, MendKind};
 

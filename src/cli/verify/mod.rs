@@ -10,8 +10,9 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::differences;
-use crate::cli::Verify;
+use clap::Args;
+
+use crate::cli::backup::differences;
 use crate::clock::Clock;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
@@ -27,6 +28,23 @@ use report::Report;
 
 /// This directory is writable even in a container with a read-only root file system.
 const SHARED_MEMORY: &str = "/dev/shm";
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+pub struct Verify {
+    /// A stopped broker's data directory, a backup or a copy (default: data_dir)
+    #[arg(value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+    /// If nothing is damaged, allow a broker to start on a file-by-file copy that it would otherwise refuse
+    #[arg(long)]
+    pub accept_copy: bool,
+    /// Accept the copy even if it is damaged
+    #[arg(long, requires = "accept_copy")]
+    pub even_damaged: bool,
+    /// Print the findings as JSON
+    #[arg(long)]
+    pub json: bool,
+}
 
 /// The reason for a nonzero exit code.
 #[derive(Debug, thiserror::Error)]

@@ -18,10 +18,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use crate::cli::Backup;
+use crate::cli::{Credentials, values};
 use crate::clock::Clock;
+use crate::config::HostPort;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
@@ -33,10 +35,25 @@ use lease::Lease;
 pub use manifest::differences;
 use manifest::{BackupFile, Manifest};
 use partition::PartitionCopy;
-pub use restore::{OldData, give_to_owner, refuse_unfinished, restore};
+pub use restore::{OldData, Restore, give_to_owner, restore};
 use target::BackupDir;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Backup {
+    /// The directory to write the backup to; it must be empty or not exist
+    #[arg(value_name = "TARGET")]
+    pub target: PathBuf,
+    /// The broker's admin port (default: admin.bind)
+    #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
+    pub admin: Option<HostPort>,
+    /// Keep the copy even if the broker's files are damaged
+    #[arg(long)]
+    pub even_damaged: bool,
+    #[command(flatten)]
+    pub credentials: Credentials,
+}
 
 /// Reads all of a backup as `oncelog verify` does, and describes each damaged place.
 pub type FindDamage<'a> = &'a dyn Fn(&Path) -> Result<Vec<String>, String>;
