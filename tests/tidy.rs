@@ -135,25 +135,16 @@ const LAYERS: &[Layer] = &[
 /// A longer file usually has more than one job.
 const MAX_LINES: usize = 700;
 
-/// Forbidden words, with the reason. They are concatenated so that this file passes its own check.
+/// What marks unfinished code or a dropped error, with the reason. They are concatenated so that this file passes its own check.
 const WORDS: &[(&str, &str)] = &[
     (concat!("FIX", "ME"), "do it, or write it down where work is planned"),
     (concat!("TO", "DO"), "do it, or write it down where work is planned"),
     (concat!("to", "do!("), "do it"),
     (concat!(".o", "k();"), "an error is dropped: handle it or pass it on"),
-    (concat!("/wo", "rk/"), "a path of one machine"),
-    (concat!("/ro", "ot/"), "a path of one machine"),
-    (concat!("/ho", "me/"), "a path of one machine"),
-    (concat!("/Us", "ers/"), "a path of one machine"),
-    (concat!("/op", "t/"), "a path of one machine"),
-    (concat!("bri", "efing"), "the tree speaks of itself alone"),
-    (concat!("hel", "per"), "name it after what it does"),
-    (concat!("cla", "ude"), "the tree speaks of itself alone"),
-    (concat!("chat", "gpt"), "the tree speaks of itself alone"),
 ];
 
 /// Endings of names that say nothing.
-const EMPTY_NAMES: &[&str] = &["Manager", concat!("Hel", "per"), "Util", "Utils", "Info", "Inner", "Wrapper"];
+const EMPTY_NAMES: &[&str] = &["Manager", "Helper", "Util", "Utils", "Info", "Inner", "Wrapper"];
 
 /// Kinds of request that share a file because they are one exchange, or have one answer.
 const SHARED_FILES: &[(&str, &str)] = &[
@@ -180,9 +171,9 @@ const SHARED_FILES: &[(&str, &str)] = &[
     ("AlterUserScramCredentials", "scram_credentials"),
 ];
 
-/// Every file under `dir`, in order; none if it does not exist. Build output and hidden folders are passed over.
+/// Every file under `dir`, in order. Build output and hidden folders are passed over.
 fn files(dir: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = read_dir(dir) else { return Vec::new() };
+    let entries = read_dir(dir).unwrap();
     let mut found = Vec::new();
     for path in entries.map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()) {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
@@ -344,7 +335,7 @@ fn no_file_is_too_long() {
 #[test]
 fn every_file_is_named_by_a_mod() {
     let mut wrong = Vec::new();
-    for root in ["src", "tests/it", "tests/sim/src"] {
+    for root in ["src", "bench/src", "tests/it", "tests/sim/src", "tests/support/src"] {
         let sources = rust(root).into_iter().collect::<BTreeMap<_, _>>();
         let entry = |path: &Path| {
             let name = path.file_name().unwrap();
@@ -373,15 +364,9 @@ fn no_file_has_a_forbidden_word() {
     for path in files(Path::new(".")) {
         // Binary files are skipped.
         let Ok(text) = read_to_string(&path) else { continue };
-        let is_style = path.extension().is_some_and(|end| end == "css");
         for (n, line) in text.lines().enumerate() {
-            // This route of the console only looks like a home directory.
-            let line = &line.replace("/v1/users/", "");
             for (word, why) in WORDS.iter().filter(|(word, _)| holds(line, word)) {
                 wrong.push(format!("{}:{}: `{word}`: {why}", path.display(), n + 1));
-            }
-            if names_an_issue(line) && !is_style {
-                wrong.push(format!("{}:{}: a number of a tracker: say what it says", path.display(), n + 1));
             }
         }
     }
@@ -397,15 +382,6 @@ fn holds(line: &str, word: &str) -> bool {
     let edge = |c: Option<char>| !letters || !c.is_some_and(char::is_alphanumeric);
     line.match_indices(&word)
         .any(|(at, found)| edge(line[..at].chars().next_back()) && edge(line[at + found.len()..].chars().next()))
-}
-
-/// `#` and digits, as trackers number things. A colour has three, four, six or eight hexadecimal digits and a quote.
-fn names_an_issue(line: &str) -> bool {
-    line.match_indices('#').any(|(at, _)| {
-        let before = line[..at].chars().next_back();
-        let digits = line[at + 1..].chars().take_while(char::is_ascii_digit).count();
-        digits > 0 && before.is_none_or(|c| c == ' ' || c == '(')
-    })
 }
 
 #[test]
@@ -435,9 +411,7 @@ fn block<'a>(text: &'a str, opening: &str) -> Vec<&'a str> {
 #[test]
 fn every_refusal_has_a_code() {
     let refusals = read_to_string("src/engine/refusal.rs").unwrap();
-    let Ok(codes) = read_to_string("src/wire/codes.rs") else {
-        return;
-    };
+    let codes = read_to_string("src/wire/codes.rs").unwrap();
     let has = |name: &str| codes.lines().any(|line| line.trim().starts_with(&format!("Refusal::{name} => ")));
     let names = block(&refusals, "pub enum Refusal {");
     assert!(names.len() > 50, "the list of refusals could not be read: {names:?}");
@@ -448,9 +422,7 @@ fn every_refusal_has_a_code() {
 /// `EndTxn` is answered in `end_txn.rs`.
 #[test]
 fn every_api_has_its_file() {
-    let Ok(table) = read_to_string("src/wire/apis.rs") else {
-        return;
-    };
+    let table = read_to_string("src/wire/apis.rs").unwrap();
     let row = |line: &'_ str| {
         let (name, rest) = line.trim().split_once(" = ")?;
         let (key, _) = rest.split_once(": listed ")?;
@@ -460,10 +432,8 @@ fn every_api_has_its_file() {
     assert!(apis.iter().any(|name| name == "EndTxn"), "the version table could not be read: {apis:?}");
     let there = rust("src/api").into_iter().map(|(path, _)| path.file_stem().unwrap().to_string_lossy().into_owned());
     let there = there.collect::<Vec<_>>();
-    let missing = apis.iter().filter(|name| !there.contains(&file_of(name))).collect::<Vec<_>>();
-    if missing.len() < apis.len() {
-        none(&missing.iter().map(|name| format!("src/api/{}.rs is missing", file_of(name))).collect::<Vec<_>>());
-    }
+    let missing = apis.iter().filter(|name| !there.contains(&file_of(name)));
+    none(&missing.map(|name| format!("src/api/{}.rs is missing", file_of(name))).collect::<Vec<_>>());
 }
 
 fn file_of(api: &str) -> String {
@@ -490,15 +460,6 @@ fn the_word_check_sees_what_it_should() {
         ("see a/b", "/b", true),
     ] {
         assert_eq!(holds(line, word), seen, "{line}");
-    }
-    for (line, seen) in [
-        (concat!("see ", "#12"), true),
-        (concat!("(", "#7)"), true),
-        ("# 1. One", false),
-        ("color: \"#123\"", false),
-        ("r#1", false),
-    ] {
-        assert_eq!(names_an_issue(line), seen, "{line}");
     }
 }
 

@@ -6,13 +6,7 @@
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
 mod check;
-#[path = "../../tests/it/process/child.rs"]
-#[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
-mod child;
 mod load;
-#[path = "../../tests/it/raw/mod.rs"]
-#[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
-mod raw;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -22,6 +16,7 @@ use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
 use lexopt::ValueExt;
+use oncelog_test_support::{child, raw};
 use tempfile::TempDir;
 
 use check::{Violations, check};

@@ -1,10 +1,8 @@
 //! Seeded random numbers.
 
-#[path = "../../tests/sim/src/dice.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the simulator throws them in more ways")]
-mod simulator;
-
 use std::time::Duration;
+
+use oncelog_test_support::dice as simulator;
 
 /// The simulator's generator. Each participant has its own.
 #[derive(Debug, Clone)]

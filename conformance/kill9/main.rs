@@ -6,22 +6,13 @@
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
-#[path = "../../tests/it/process/child.rs"]
-#[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
-mod child;
 mod clients;
 mod dice;
 mod fault;
 mod gate;
 mod history;
-#[path = "../../tests/it/process/librdkafka.rs"]
-#[allow(dead_code, reason = "what every test may do with librdkafka, whichever of it is done here")]
-mod librdkafka;
 mod process;
 mod proxy;
-#[path = "../../tests/it/raw/mod.rs"]
-#[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
-mod raw;
 mod readers;
 mod rounds;
 
@@ -34,6 +25,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
+use oncelog_test_support::{child, librdkafka, raw};
 use parking_lot::Mutex;
 
 use clients::{INPUTS, OUTPUTS, Run};

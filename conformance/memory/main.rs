@@ -6,14 +6,8 @@
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
-#[path = "../../tests/it/process/child.rs"]
-#[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
-mod child;
 mod host;
 mod load;
-#[path = "../../tests/it/raw/mod.rs"]
-#[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
-mod raw;
 mod readers;
 mod writers;
 
@@ -24,6 +18,7 @@ use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
 use lexopt::ValueExt;
+use oncelog_test_support::{child, raw};
 
 use host::Host;
 use load::Figures;

@@ -42,7 +42,7 @@ broker() {
     program=${ONCELOG_BIN:-}
     [ -z "$program" ] || return 0
     if [ "$1" = debug ]; then
-        cargo build --quiet --locked --bin oncelog
+        cargo build --quiet --locked --workspace --bin oncelog
     else
         cargo build --quiet --locked --release --bin oncelog
     fi

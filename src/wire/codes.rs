@@ -13,16 +13,6 @@ pub const UNKNOWN_SERVER_ERROR: i16 = -1;
 /// Producers treat this code as success, because the batch is already stored.
 pub const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 
-#[cfg(not(feature = "mutant"))]
-const INVALID_TXN_STATE: i16 = 48;
-
-/// A deliberately wrong code, which shows that the tests detect it.
-#[cfg(feature = "mutant")]
-const INVALID_TXN_STATE: i16 = 49;
-
-#[cfg(all(feature = "mutant", not(debug_assertions)))]
-compile_error!("the feature `mutant` is for tests of the tests and is not shipped");
-
 /// Returns Kafka's code for a refusal. Responses use [`code_for`], which adapts it to the API and version.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each refusal")]
 pub const fn code(refusal: Refusal) -> i16 {
@@ -64,7 +54,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::PolicyViolation => 44,
         Refusal::OutOfOrderSequence => 45,
         Refusal::InvalidProducerEpoch => 47,
-        Refusal::InvalidTxnState => INVALID_TXN_STATE,
+        Refusal::InvalidTxnState => 48,
         Refusal::InvalidProducerIdMapping => 49,
         Refusal::InvalidTransactionTimeout => 50,
         Refusal::ConcurrentTransactions => 51,

@@ -1,16 +1,13 @@
 //! Record batches: checking, decompression, recompression, and what the console and traces read of them.
 
-#[path = "../../src/engine/batch/samples.rs"]
-pub(crate) mod samples;
-
 use oncelog::engine::batch::check::{self, Keys, Rules, TimestampType};
 use oncelog::engine::batch::contents::Contents;
 use oncelog::engine::batch::headers::{Search, header_values};
 use oncelog::engine::batch::recompress::{CompressionType, Recompressed, recompress};
-use oncelog::engine::batch::{CodecBudget, HEADER_BYTES, Header, checksum, marker};
+use oncelog::engine::batch::samples::Entry;
+use oncelog::engine::batch::{CodecBudget, HEADER_BYTES, Header, marker, samples};
 
 use crate::{Choices, Seeds};
-use samples::Entry;
 
 const REACH: CodecBudget = CodecBudget { output_bytes: 64 << 10, window_log: 23 };
 const SEARCH: Search = Search { plain_bytes: 4096, decompressed_bytes: 4096, values: 2, value_bytes: 8 };
@@ -21,10 +18,6 @@ const PACKINGS: [CompressionType; 5] = [
     CompressionType::Lz4,
     CompressionType::Zstd(1),
 ];
-
-fn put(bytes: &mut [u8], at: usize, value: &[u8]) {
-    bytes[at..at + value.len()].copy_from_slice(value);
-}
 
 pub(crate) fn check(input: &[u8]) {
     is_accepted(input);

@@ -144,15 +144,11 @@ pub(crate) fn head(api: Api, version: i16) -> Vec<u8> {
     [&api.key().to_be_bytes()[..], &version.to_be_bytes(), b"\0\0\0\x07\0\x01c", tags].concat()
 }
 
-#[path = "../../src/wire/guard"]
 mod generated {
-    #[expect(dead_code, reason = "seeds need only a part of the guard's table")]
-    mod shapes;
-
     use bytes::BufMut;
+    use oncelog::wire::guard::shapes::{self, Kind, Shape};
 
     use super::{Api, head, request};
-    use shapes::{Kind, Shape};
 
     /// A frame in which every array has `elements` elements, every number is `number`, and every name is `t`.
     pub(crate) fn sample(api: Api, version: i16, elements: usize, number: u8) -> Vec<u8> {

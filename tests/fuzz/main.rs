@@ -2,7 +2,7 @@
 //!
 //! `FUZZ_TARGET` names the target. If `FUZZ_SEEDS` names a directory, the target's seeds are written there first.
 
-#![cfg_attr(feature = "fuzz", no_main)]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,
@@ -25,9 +25,6 @@ mod segments;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::{env, fs};
-
-// The guard's table of shapes, which `frames` includes, looks for `crate::wire`.
-use oncelog::wire;
 
 type Seeds = Vec<Vec<u8>>;
 
@@ -55,11 +52,11 @@ static CHOSEN: LazyLock<&Target> = LazyLock::new(|| {
     TARGETS.iter().find(|target| target.name == name).expect("FUZZ_TARGET must name a target")
 });
 
-#[cfg(feature = "fuzz")]
+#[cfg(feature = "libfuzzer")]
 libfuzzer_sys::fuzz_target!(init: write_seeds(), |input: &[u8]| (CHOSEN.check)(input));
 
 /// Without libFuzzer, it checks the files that its arguments name.
-#[cfg(not(feature = "fuzz"))]
+#[cfg(not(feature = "libfuzzer"))]
 fn main() {
     write_seeds();
     env::args_os().skip(1).for_each(|path| (CHOSEN.check)(&fs::read(path).unwrap()));

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog::engine::batch::marker::{self, Marker};
-use oncelog::engine::batch::{CodecBudget, Header};
+use oncelog::engine::batch::{CodecBudget, Header, samples};
 use oncelog::engine::log::{Incarnations, SegmentSettings};
 use oncelog::engine::partition::{Aborted, Partition};
 use oncelog::engine::{Now, Outcome, Producer, TopicId};
@@ -14,7 +14,7 @@ use oncelog::store::disk::Disk;
 use oncelog::store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
 use oncelog::store::mem_disk::{MemDisk, PowerCut};
 
-use crate::batches::{payload, samples};
+use crate::batches::payload;
 use crate::{Choices, Seeds, random_choices};
 
 pub(crate) const DIR: &str = "t-0";

@@ -13,6 +13,7 @@ use crate::process::serve_among;
 use crate::raw::batch::Batch;
 use crate::raw::txn::Member;
 use crate::raw::{Client, http, text};
+use crate::sign_in::SignIn;
 
 const ILLEGAL_GENERATION: i16 = 22;
 const UNKNOWN_MEMBER: i16 = 25;
@@ -37,12 +38,18 @@ fn seen(response: &ConsumerGroupHeartbeatResponse) -> (i16, i32, Option<Vec<i32>
     (response.error_code, response.member_epoch, topics.map(|all| all.flat_map(|one| one.partitions.clone()).collect()))
 }
 
-impl Client {
+trait Heartbeats {
+    fn beats(&mut self, request: &ConsumerGroupHeartbeatRequest) -> (i16, i32, Option<Vec<i32>>);
+
+    /// Returns the error code, and the topics that are assigned in the group.
+    fn assigned_topics(&mut self) -> (i16, Vec<String>);
+}
+
+impl Heartbeats for Client {
     fn beats(&mut self, request: &ConsumerGroupHeartbeatRequest) -> (i16, i32, Option<Vec<i32>>) {
         seen(&self.call(1, request))
     }
 
-    /// Returns the error code, and the topics that are assigned in the group.
     fn assigned_topics(&mut self) -> (i16, Vec<String>) {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![text("g").into()]);
         let group = self.call(1, &request).groups.remove(0);

@@ -20,6 +20,7 @@ use crate::raw::batch::{Batch, Codec};
 use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, Sent};
 use crate::retention::{START_MS, by_hand};
+use crate::sign_in::SignIn;
 
 const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.

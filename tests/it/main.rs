@@ -5,8 +5,6 @@
 
 #[allow(dead_code, reason = "what every test may do with a broker, whichever of it they do")]
 mod broker;
-#[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
-mod raw;
 
 mod admin;
 mod backup;
@@ -31,9 +29,6 @@ mod given_up;
 mod groups;
 mod hostile;
 mod journal;
-#[path = "../../conformance/kill9/history/mod.rs"]
-#[allow(dead_code, reason = "what the loop of kills tells its history and asks of it; here it is tested")]
-mod kill9_history;
 mod large_fetches;
 mod late_end_txn;
 mod listeners;
@@ -51,7 +46,10 @@ mod scrub;
 mod security;
 mod sessions;
 mod share_groups;
+mod sign_in;
 mod smoke;
 mod tool_markers;
 mod tracing;
 mod verify;
+
+use oncelog_test_support::raw;

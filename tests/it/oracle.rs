@@ -1,7 +1,6 @@
 //! Table-driven tests of Kafka's transaction rules at the protocol level, with one table per rule.
 
 mod add;
-mod ask;
 mod back_to_back;
 mod crash;
 mod end;

@@ -1,13 +1,10 @@
 //! Startup, kill, shutdown and restart of the broker as a separate process.
 
-pub(crate) mod child;
-
 mod away;
 mod bad_starts;
 pub(crate) mod copies;
 mod exactly_once;
 mod kcat;
-pub(crate) mod librdkafka;
 mod oracle;
 mod replaced;
 mod restarts;
@@ -17,6 +14,8 @@ mod takeovers;
 
 use std::path::Path;
 use std::process::Command;
+
+pub(crate) use oncelog_test_support::{child, librdkafka};
 
 use child::Server;
 

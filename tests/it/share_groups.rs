@@ -19,6 +19,7 @@ use crate::process::serve_among;
 use crate::raw::batch::Batch;
 use crate::raw::{Client, Sent, http, text};
 use crate::scrub::{flip_last_byte, remove};
+use crate::sign_in::SignIn;
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;

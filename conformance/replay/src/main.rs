@@ -4,11 +4,11 @@
 //!        replay --leaks --broker PROGRAM
 //!        replay --coverage [--check]
 
-#![expect(clippy::unwrap_used, reason = "a number that cannot be is a mistake in a script")]
-#![expect(clippy::indexing_slicing, reason = "as above")]
-#![expect(clippy::cast_possible_truncation, reason = "bytes of numbers")]
-#![expect(clippy::print_stdout, reason = "what it is for")]
-#![expect(clippy::wildcard_enum_match_arm, reason = "kinds of fields that are put down alike")]
+#![expect(clippy::unwrap_used, reason = "an impossible number is a mistake in a script")]
+#![expect(clippy::indexing_slicing, reason = "an index out of range is a mistake in a script")]
+#![expect(clippy::cast_possible_truncation, reason = "numbers are cut to the width of their field")]
+#![expect(clippy::print_stdout, reason = "the report goes to standard output")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "most kinds of fields are treated the same")]
 
 mod broker;
 mod codec;

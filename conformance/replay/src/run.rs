@@ -20,7 +20,7 @@ use crate::script::{Script, Setup};
 use crate::tree::{Tree, parse};
 use crate::{coverage, leaks};
 
-const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance/replay");
+const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/replay");
 
 /// Runs first, because a new Kafka creates its internal topics on the first FindCoordinator.
 const WARM_UP: &str = "FindCoordinator/3 {Key: warm-up, KeyType: 1}
@@ -314,7 +314,42 @@ fn compare(options: &Options, scripts: &[Script], played: &Played) -> Result<boo
     }
     let count = played.len();
     println!("scripts {count} exchanges {exchanges} same {same} reasoned {reasoned} different {different}");
-    Ok(different == 0)
+    Ok(different == 0 && (!options.names.is_empty() || notices_a_changed_code(played, &reasons)?))
+}
+
+/// Checks the comparison itself: with one error code changed in every response, it must find a difference in each script
+/// that has the code. Otherwise a reason is too wide, or the code is lost before it is compared.
+fn notices_a_changed_code(played: &Played, reasons: &[Reason]) -> Result<bool, String> {
+    let (mut changed, mut noticed) = (0, 0);
+    for (name, exchanges) in played {
+        let mut exchanges = exchanges.clone()?;
+        if exchanges.iter_mut().map(|exchange| change_code(&mut exchange.response)).sum::<usize>() == 0 {
+            continue;
+        }
+        let found = differences(name, &recorded(name)?, &exchanges)?;
+        changed += 1;
+        noticed += usize::from(found.iter().any(|difference| !reasons.iter().any(|it| it.explains(difference))));
+    }
+    println!("a changed error code is noticed in {noticed} of the {changed} scripts that have it");
+    Ok(changed > 0 && noticed == changed)
+}
+
+/// Replaces INVALID_TXN_STATE by the next code, and returns how often.
+fn change_code(tree: &mut Tree) -> usize {
+    match tree {
+        Tree::List(items) => items.iter_mut().map(change_code).sum(),
+        Tree::Fields(fields) => {
+            let change = |(name, value): &mut (String, Tree)| match value {
+                Tree::Int(code @ 48) if name == "ErrorCode" => {
+                    *code += 1;
+                    1
+                }
+                _ => change_code(value),
+            };
+            fields.iter_mut().map(change).sum()
+        }
+        _ => 0,
+    }
 }
 
 fn coverage(scripts: &[Script], check: bool) -> Result<bool, String> {

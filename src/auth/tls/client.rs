@@ -1,15 +1,13 @@
 //! Client-side TLS, for the `oncelog` commands and for fetching a JWKS.
 
-use std::io::{self, Read, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{
-    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme, StreamOwned,
-};
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
@@ -72,19 +70,6 @@ pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
 ) -> io::Result<ClientStream<S>> {
     TlsConnector::from(config).connect(server_name(host)?, socket).await
-}
-
-/// [`connect`] for a blocking socket.
-pub fn connect_blocking<S: Read + Write>(
-    config: Arc<ClientConfig>,
-    host: &str,
-    mut socket: S,
-) -> io::Result<StreamOwned<ClientConnection, S>> {
-    let mut connection = ClientConnection::new(config, server_name(host)?).map_err(io::Error::other)?;
-    while connection.is_handshaking() {
-        connection.complete_io(&mut socket)?;
-    }
-    Ok(StreamOwned::new(connection, socket))
 }
 
 #[derive(Debug)]

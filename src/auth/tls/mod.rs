@@ -12,7 +12,7 @@ use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-pub use client::{ClientStream, Trust, client_config, connect, connect_blocking};
+pub use client::{ClientStream, Trust, client_config, connect};
 pub use metered::Metered;
 pub use server::{Acceptor, ServerFiles, ServerStream};
 

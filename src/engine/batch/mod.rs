@@ -12,15 +12,14 @@ pub mod marker;
 pub mod recompress;
 pub mod records;
 pub mod remains;
-#[cfg(any(test, simulator))]
 #[allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::cast_possible_truncation,
     clippy::arithmetic_side_effects,
-    reason = "only tests and the simulator use it, and a panic fails them"
+    reason = "only tests, the simulator and the fuzz targets use it, and a panic fails them"
 )]
-pub(crate) mod samples;
+pub mod samples;
 pub mod thin;
 
 pub use assigned::{AssignedBatch, Pieces};

@@ -8,16 +8,16 @@ use super::{HEADER_BYTES, Header, checksum, put};
 
 /// A record to put into a batch.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Entry {
+pub struct Entry {
     /// The timestamp relative to the batch's base timestamp.
-    pub(crate) delta_ms: i64,
-    pub(crate) key: Option<Vec<u8>>,
-    pub(crate) value: Option<Vec<u8>>,
-    pub(crate) headers: Vec<(&'static str, Option<&'static str>)>,
+    pub delta_ms: i64,
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+    pub headers: Vec<(&'static str, Option<&'static str>)>,
 }
 
 /// Returns a valid header for `count` records without a producer id.
-pub(crate) fn header(count: i32) -> Header {
+pub fn header(count: i32) -> Header {
     Header {
         base_offset: 0,
         batch_length: 0,
@@ -36,7 +36,7 @@ pub(crate) fn header(count: i32) -> Header {
 }
 
 /// Builds a batch with the correct length and checksum.
-pub(crate) fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
+pub fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_BYTES];
     bytes.extend_from_slice(payload);
     let length = i32::try_from(bytes.len() - 12).unwrap();
@@ -58,7 +58,7 @@ pub(crate) fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes records without compression.
-pub(crate) fn encode(records: &[Entry]) -> Vec<u8> {
+pub fn encode(records: &[Entry]) -> Vec<u8> {
     let mut payload = Vec::new();
     for (index, record) in records.iter().enumerate() {
         let mut body = vec![0];
@@ -78,7 +78,7 @@ pub(crate) fn encode(records: &[Entry]) -> Vec<u8> {
 }
 
 /// Returns the attribute bits for a codec of [`compress`].
-pub(crate) fn attributes(codec: i16) -> i16 {
+pub fn attributes(codec: i16) -> i16 {
     match codec {
         5 => 2,
         22 => 4,
@@ -88,7 +88,7 @@ pub(crate) fn attributes(codec: i16) -> i16 {
 
 /// Compresses with a Kafka codec id. In addition, 5 is snappy with Java's framing and 22 is zstd with its largest
 /// window.
-pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
+pub fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
     match codec {
         0 => payload.to_vec(),
         1 => {
@@ -124,7 +124,7 @@ pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Appends a zigzag-encoded integer.
-pub(crate) fn zigzag(bytes: &mut Vec<u8>, value: i64) {
+pub fn zigzag(bytes: &mut Vec<u8>, value: i64) {
     let mut rest = (value.wrapping_shl(1) ^ (value >> 63)).cast_unsigned();
     while rest >= 0x80 {
         bytes.push(u8::try_from(rest & 0x7f).unwrap() | 0x80);

@@ -10,7 +10,7 @@
 //! 32767 bytes (V-105) and varints above 32 bits. Trailing bytes are ignored, as in Kafka (V-105).
 
 pub mod earlier;
-mod shapes;
+pub mod shapes;
 
 use super::apis::Api;
 use super::cursor::{Cursor, Malformed, Width};

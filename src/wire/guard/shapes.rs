@@ -6,7 +6,7 @@ mod tools;
 use crate::wire::apis::Api;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Kind {
+pub enum Kind {
     /// This many bytes.
     Fixed(usize),
     Text,
@@ -26,28 +26,28 @@ pub(super) enum Kind {
 
 /// A field and the versions that have it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Field {
-    pub(super) kind: Kind,
-    pub(super) since: i16,
-    pub(super) until: i16,
+pub struct Field {
+    pub kind: Kind,
+    pub since: i16,
+    pub until: i16,
     /// The first version in which it may be null.
-    pub(super) null_since: i16,
+    pub null_since: i16,
 }
 
 /// The fields of a struct, and its known tagged fields by number.
 #[derive(Debug)]
-pub(super) struct Shape {
+pub struct Shape {
     fields: &'static [Field],
-    pub(super) tags: &'static [(u32, Field)],
+    pub tags: &'static [(u32, Field)],
 }
 
 impl Shape {
-    pub(super) fn fields_in(&self, version: i16) -> impl Iterator<Item = &'static Field> + use<> {
+    pub fn fields_in(&self, version: i16) -> impl Iterator<Item = &'static Field> + use<> {
         self.fields.iter().filter(move |field| field.since <= version && version <= field.until)
     }
 
     /// Returns the minimum encoded size of a value of this shape.
-    pub(super) fn min_bytes(&self, version: i16, flexible: bool) -> usize {
+    pub fn min_bytes(&self, version: i16, flexible: bool) -> usize {
         let fields: usize = self
             .fields_in(version)
             .map(|field| match field.kind {
@@ -110,7 +110,7 @@ const fn shape(fields: &'static [Field]) -> Shape {
 
 /// The shape of an API's request body.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
-pub(super) const fn of(api: Api) -> &'static Shape {
+pub const fn of(api: Api) -> &'static Shape {
     match api {
         Api::Produce => &PRODUCE,
         Api::Fetch => &FETCH,

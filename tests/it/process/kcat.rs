@@ -12,7 +12,12 @@ fn kcat(server: &Server, words: &[&str], input: &str) -> String {
     // The test environment may point to a different librdkafka.
     command.env_remove("LD_LIBRARY_PATH");
     command.args(["-b", &server.address().to_string()]).args(words);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("kcat must be installed");
     child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -22,10 +27,6 @@ fn kcat(server: &Server, words: &[&str], input: &str) -> String {
 
 #[test]
 fn kcat_lists_produces_and_consumes() {
-    if Command::new("kcat").arg("-V").output().is_err() {
-        eprintln!("skipped: kcat is not installed");
-        return;
-    }
     let server = serve(&[]);
     assert_eq!(server.connect().create_topic("words", 3), 0);
     let listed = kcat(&server, &["-L"], "");

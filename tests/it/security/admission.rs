@@ -8,6 +8,7 @@ use super::sasl::{NO_TIMEOUT, alice, assert_closed, await_log, broker, is_served
 use crate::process::child::{eventually, free_port};
 use crate::process::serve;
 use crate::raw::Client;
+use crate::sign_in::SignIn;
 
 #[test]
 fn silent_connections_make_room_for_clients_that_authenticate() {

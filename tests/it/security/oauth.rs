@@ -18,6 +18,7 @@ use tokio::net::TcpListener;
 use super::sasl::{NO_TIMEOUT, assert_closed, await_log, broker, is_served};
 use super::tls::Certs;
 use crate::process::child::{Server, eventually};
+use crate::sign_in::SignIn;
 
 const BEARER: &str = "OAUTHBEARER";
 

@@ -10,6 +10,7 @@ use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::fetch_request;
 use crate::raw::{Client, http, text};
+use crate::sign_in::SignIn;
 
 const TOPIC_DENIED: i16 = 29;
 const CLUSTER_DENIED: i16 = 31;

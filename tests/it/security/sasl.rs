@@ -17,6 +17,7 @@ use crate::process::serve;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, Isolation, fetch_request, produce_request};
 use crate::raw::{Client, framed, text};
+use crate::sign_in::SignIn;
 
 const SCRAM: &str = "SCRAM-SHA-256";
 const MECHANISMS: [&str; 3] = ["PLAIN", SCRAM, "SCRAM-SHA-512"];

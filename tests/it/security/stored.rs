@@ -22,6 +22,7 @@ use crate::process::child::{eventually, run};
 use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
 use crate::raw::{Client, text};
+use crate::sign_in::SignIn;
 
 /// Allows all access to resources that have no ACL.
 fn open_until_denied(config: &mut Config) {

@@ -13,6 +13,7 @@ use crate::process::serve;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, produce_request};
+use crate::sign_in::SignIn;
 
 /// A CA with a server's and a client's certificate.
 pub(super) struct Certs(TempDir);

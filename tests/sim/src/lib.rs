@@ -4,7 +4,7 @@
 //! That makes the journal's sizes small, and lets one of the `known_bugs` be switched on.
 
 #![allow(dead_code, reason = "the simulator needs a part of what the broker has")]
-#![allow(private_interfaces, reason = "the world is no part of the broker, and of no use outside this crate")]
+#![allow(private_interfaces, reason = "the harness shows types that are private to the broker's modules")]
 #![allow(unfulfilled_lint_expectations, reason = "the broker's sources expect lints that are not on here")]
 
 #[path = "../../../src/clock/mod.rs"]
@@ -24,7 +24,6 @@ pub mod store;
 
 pub mod checks;
 pub mod compaction;
-pub mod dice;
 pub mod edge;
 pub mod history;
 pub mod plain;
@@ -36,3 +35,5 @@ pub mod seeds;
 pub mod swarm;
 pub mod sweep;
 pub mod vfs;
+
+pub use oncelog_test_support::dice;

@@ -8,12 +8,11 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
-use oncelog::auth::plain;
-use oncelog::auth::tls::{Trust, client_config};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::child::{Server, eventually, now};
 use crate::figures::{figure, heading, mib, peak_kib, resident_kib, spread};
+use crate::raw::secure::tls_connection;
 use crate::raw::{Client, text};
 use crate::security::{secured, sign_in};
 use crate::transactions::Producer;
@@ -170,8 +169,8 @@ impl Strangers<'_> {
     }
 
     fn client_hello(&self) -> Vec<u8> {
-        let (config, mut hello) = (client_config(Trust::CaFile(&self.ca_file), None).unwrap(), Vec::new());
-        rustls::ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap().write_tls(&mut hello).unwrap();
+        let mut hello = Vec::new();
+        tls_connection(&self.ca_file, None).write_tls(&mut hello).unwrap();
         hello
     }
 
@@ -200,7 +199,7 @@ impl Strangers<'_> {
     fn wrong_password(&self) -> Option<Client> {
         let mut client = self.tls()?;
         client.send(1, &SaslHandshakeRequest::default().with_mechanism(text("PLAIN")));
-        client.send(2, &SaslAuthenticateRequest::default().with_auth_bytes(plain::message("bench", "guess").into()));
+        client.send(2, &SaslAuthenticateRequest::default().with_auth_bytes(b"\0bench\0guess"[..].into()));
         Some(client)
     }
 }

@@ -15,10 +15,10 @@ use super::{Client, text};
 
 /// The group membership sent with an offset commit. The default claims no membership.
 #[derive(Debug, Clone)]
-pub(crate) struct Member {
-    pub(crate) generation: i32,
-    pub(crate) id: String,
-    pub(crate) instance: Option<String>,
+pub struct Member {
+    pub generation: i32,
+    pub id: String,
+    pub instance: Option<String>,
 }
 
 impl Default for Member {
@@ -33,7 +33,7 @@ const TIMEOUT_MS: i32 = 60_000;
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
 /// Builds an InitProducerId v4 request. `now` is the current producer id and epoch.
-pub(crate) fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid) -> InitProducerIdRequest {
+pub fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid) -> InitProducerIdRequest {
     InitProducerIdRequest::default()
         .with_transactional_id(id.map(|id| text(id).into()))
         .with_transaction_timeout_ms(timeout_ms)
@@ -42,7 +42,7 @@ pub(crate) fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid)
 }
 
 /// Builds an AddPartitionsToTxn v3 request.
-pub(crate) fn add_partitions_request(id: &str, producer: Pid, parts: &[(&str, i32)]) -> AddPartitionsToTxnRequest {
+pub fn add_partitions_request(id: &str, producer: Pid, parts: &[(&str, i32)]) -> AddPartitionsToTxnRequest {
     let topic = |(name, part): &(&str, i32)| {
         AddPartitionsToTxnTopic::default().with_name(text(name).into()).with_partitions(vec![*part])
     };
@@ -54,7 +54,7 @@ pub(crate) fn add_partitions_request(id: &str, producer: Pid, parts: &[(&str, i3
 }
 
 /// Builds an AddOffsetsToTxn v3 request.
-pub(crate) fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOffsetsToTxnRequest {
+pub fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOffsetsToTxnRequest {
     AddOffsetsToTxnRequest::default()
         .with_transactional_id(text(id).into())
         .with_producer_id(ProducerId(producer.id))
@@ -63,7 +63,7 @@ pub(crate) fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOf
 }
 
 /// Builds a TxnOffsetCommit v3 request with one offset.
-pub(crate) fn txn_offset_commit_request(
+pub fn txn_offset_commit_request(
     id: &str,
     producer: Pid,
     group: &str,
@@ -84,7 +84,7 @@ pub(crate) fn txn_offset_commit_request(
 }
 
 /// Builds an EndTxn v3 request.
-pub(crate) fn end_txn_request(id: &str, producer: Pid, commit: bool) -> EndTxnRequest {
+pub fn end_txn_request(id: &str, producer: Pid, commit: bool) -> EndTxnRequest {
     EndTxnRequest::default()
         .with_transactional_id(text(id).into())
         .with_producer_id(ProducerId(producer.id))
@@ -94,18 +94,18 @@ pub(crate) fn end_txn_request(id: &str, producer: Pid, commit: bool) -> EndTxnRe
 
 impl Client {
     /// Sends InitProducerId. Returns the error code and the new producer id and epoch.
-    pub(crate) fn init_producer(&mut self, id: Option<&str>, timeout_ms: i32) -> (i16, Pid) {
+    pub fn init_producer(&mut self, id: Option<&str>, timeout_ms: i32) -> (i16, Pid) {
         self.init_producer_as(id, timeout_ms, Pid { id: -1, epoch: -1 })
     }
 
     /// Sends InitProducerId with the current producer id and epoch (KIP-360).
-    pub(crate) fn init_producer_as(&mut self, id: Option<&str>, timeout_ms: i32, now: Pid) -> (i16, Pid) {
+    pub fn init_producer_as(&mut self, id: Option<&str>, timeout_ms: i32, now: Pid) -> (i16, Pid) {
         let answer = self.call(4, &init_producer_request(id, timeout_ms, now));
         (answer.error_code, Pid { id: answer.producer_id.0, epoch: answer.producer_epoch })
     }
 
     /// Sends InitProducerId and, like a real client, retries while the previous transaction is ending.
-    pub(crate) fn owner(&mut self, id: &str) -> Pid {
+    pub fn owner(&mut self, id: &str) -> Pid {
         loop {
             match self.init_producer(Some(id), TIMEOUT_MS) {
                 (0, producer) => return producer,
@@ -116,7 +116,7 @@ impl Client {
     }
 
     /// Sends AddPartitionsToTxn and returns the error codes in the order of `parts`.
-    pub(crate) fn add_partitions(&mut self, id: &str, producer: Pid, parts: &[(&str, i32)]) -> Vec<i16> {
+    pub fn add_partitions(&mut self, id: &str, producer: Pid, parts: &[(&str, i32)]) -> Vec<i16> {
         let answer = self.call(3, &add_partitions_request(id, producer, parts));
         let results = answer.results_by_topic_v3_and_below;
         let code = |(name, part): &(&str, i32)| {
@@ -127,11 +127,11 @@ impl Client {
         parts.iter().map(code).collect()
     }
 
-    pub(crate) fn add_offsets(&mut self, id: &str, producer: Pid, group: &str) -> i16 {
+    pub fn add_offsets(&mut self, id: &str, producer: Pid, group: &str) -> i16 {
         self.call(3, &add_offsets_request(id, producer, group)).error_code
     }
 
-    pub(crate) fn txn_offset_commit(
+    pub fn txn_offset_commit(
         &mut self,
         id: &str,
         producer: Pid,
@@ -143,17 +143,17 @@ impl Client {
         self.call(3, &request).topics[0].partitions[0].error_code
     }
 
-    pub(crate) fn end_txn(&mut self, id: &str, producer: Pid, commit: bool) -> i16 {
+    pub fn end_txn(&mut self, id: &str, producer: Pid, commit: bool) -> i16 {
         self.call(3, &end_txn_request(id, producer, commit)).error_code
     }
 
     /// Sends WriteTxnMarkers with coordinator epoch 0 and returns the error codes in the order of `parts`.
-    pub(crate) fn write_markers(&mut self, producer: Pid, commit: bool, parts: &[(&str, i32)]) -> Vec<i16> {
+    pub fn write_markers(&mut self, producer: Pid, commit: bool, parts: &[(&str, i32)]) -> Vec<i16> {
         self.write_markers_of(producer, commit, 0, parts)
     }
 
     /// Like `write_markers`, with an explicit coordinator epoch.
-    pub(crate) fn write_markers_of(
+    pub fn write_markers_of(
         &mut self,
         producer: Pid,
         commit: bool,
@@ -179,7 +179,7 @@ impl Client {
     }
 
     /// Sends EndTxn and, like a real client, retries while markers are being written.
-    pub(crate) fn end_txn_surely(&mut self, id: &str, producer: Pid, commit: bool) {
+    pub fn end_txn_surely(&mut self, id: &str, producer: Pid, commit: bool) {
         loop {
             match self.end_txn(id, producer, commit) {
                 0 => return,

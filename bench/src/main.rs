@@ -23,9 +23,6 @@
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
 
 mod abuse;
-#[path = "../../tests/it/process/child.rs"]
-#[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
-mod child;
 mod compaction;
 mod console;
 mod costs;
@@ -34,9 +31,6 @@ mod fill;
 mod load;
 mod noise;
 mod paired;
-#[path = "../../tests/it/raw/mod.rs"]
-#[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
-mod raw;
 mod recovery;
 mod recovery_ids;
 mod restart;
@@ -49,8 +43,10 @@ mod transactions;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use oncelog_test_support::{child, raw};
+
 fn main() {
-    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/target/release/oncelog");
+    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/release/oncelog");
     let mut words: Vec<_> = std::env::args_os().skip(1).map(PathBuf::from).collect();
     let data = (words.len() == 3 && words[0].as_os_str() == "--fill").then(|| words.remove(1));
     let mode = words.first().and_then(|word| word.to_str()).and_then(Mode::of);
@@ -144,6 +140,6 @@ fn option<T: std::str::FromStr>(words: &mut Vec<PathBuf>, name: &str) -> Option<
 
 /// The broker that was built together with this program.
 fn built() -> Option<PathBuf> {
-    let program = std::env::current_exe().ok()?.parent()?.parent()?.join("oncelog");
+    let program = std::env::current_exe().ok()?.parent()?.join("oncelog");
     program.exists().then_some(program)
 }

@@ -6,16 +6,16 @@ use bytes::{Buf, BufMut, Bytes};
 
 /// A producer id and epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Pid {
-    pub(crate) id: i64,
-    pub(crate) epoch: i16,
+pub struct Pid {
+    pub id: i64,
+    pub epoch: i16,
 }
 
 /// The value that means "no producer id".
-pub(crate) const NOBODY: Pid = Pid { id: -1, epoch: -1 };
+pub const NOBODY: Pid = Pid { id: -1, epoch: -1 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Codec {
+pub enum Codec {
     None = 0,
     Gzip = 1,
     Snappy = 2,
@@ -24,20 +24,20 @@ pub(crate) enum Codec {
 }
 
 /// Key and value.
-pub(crate) type Record = (Option<Vec<u8>>, Option<Vec<u8>>);
+pub type Record = (Option<Vec<u8>>, Option<Vec<u8>>);
 
 /// A batch to send. Tests can set its fields to make it invalid.
 #[derive(Debug, Clone)]
-pub(crate) struct Batch {
-    pub(crate) producer: Pid,
-    pub(crate) sequence: i32,
-    pub(crate) transactional: bool,
-    pub(crate) codec: Codec,
-    pub(crate) timestamp: i64,
+pub struct Batch {
+    pub producer: Pid,
+    pub sequence: i32,
+    pub transactional: bool,
+    pub codec: Codec,
+    pub timestamp: i64,
     /// Each record's timestamp is one more than the previous one's.
-    pub(crate) records: Vec<Record>,
+    pub records: Vec<Record>,
     /// Headers of each record.
-    pub(crate) headers: Vec<(String, String)>,
+    pub headers: Vec<(String, String)>,
 }
 
 const TRANSACTIONAL: i16 = 0x10;
@@ -49,7 +49,7 @@ const RECORDS_FROM: usize = 61;
 
 impl Batch {
     /// Builds a batch of `count` records without a producer id.
-    pub(crate) fn plain(count: usize) -> Self {
+    pub fn plain(count: usize) -> Self {
         Self {
             producer: NOBODY,
             sequence: -1,
@@ -63,34 +63,34 @@ impl Batch {
     }
 
     /// Builds a batch of `count` records whose base sequence is `sequence`.
-    pub(crate) fn idempotent(producer: Pid, sequence: i32, count: usize) -> Self {
+    pub fn idempotent(producer: Pid, sequence: i32, count: usize) -> Self {
         Self { producer, sequence, ..Self::plain(count) }
     }
 
     /// Like `idempotent`, with the transactional flag set.
-    pub(crate) fn transactional(producer: Pid, sequence: i32, count: usize) -> Self {
+    pub fn transactional(producer: Pid, sequence: i32, count: usize) -> Self {
         Self { transactional: true, ..Self::idempotent(producer, sequence, count) }
     }
 
     /// Replaces the records with `count` values `prefix-0`, `prefix-1` and so on.
-    pub(crate) fn values(mut self, prefix: &str, count: usize) -> Self {
+    pub fn values(mut self, prefix: &str, count: usize) -> Self {
         self.records = (0..count).map(|n| (None, Some(format!("{prefix}-{n}").into_bytes()))).collect();
         self
     }
 
     /// Adds a header to each record.
-    pub(crate) fn headed(mut self, name: &str, value: &str) -> Self {
+    pub fn headed(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    pub(crate) fn compressed(mut self, codec: Codec) -> Self {
+    pub fn compressed(mut self, codec: Codec) -> Self {
         self.codec = codec;
         self
     }
 
     /// Encodes the batch with a correct length and checksum.
-    pub(crate) fn bytes(&self) -> Vec<u8> {
+    pub fn bytes(&self) -> Vec<u8> {
         let count = i32::try_from(self.records.len()).unwrap();
         let records = compress(self.codec, &self.record_bytes());
         let attributes = self.codec as i16 | if self.transactional { TRANSACTIONAL } else { 0 };
@@ -134,28 +134,28 @@ impl Batch {
 }
 
 /// Recomputes the checksum of a modified batch.
-pub(crate) fn seal(batch: &mut [u8]) {
+pub fn seal(batch: &mut [u8]) {
     let sum = crc32c(&batch[CHECKED_FROM..]);
     batch[CHECKED_FROM - 4..CHECKED_FROM].copy_from_slice(&sum.to_be_bytes());
 }
 
 /// A batch as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Stored {
-    pub(crate) base_offset: i64,
-    pub(crate) last_offset: i64,
-    pub(crate) leader_epoch: i32,
-    pub(crate) producer: Pid,
-    pub(crate) sequence: i32,
-    pub(crate) transactional: bool,
+pub struct Stored {
+    pub base_offset: i64,
+    pub last_offset: i64,
+    pub leader_epoch: i32,
+    pub producer: Pid,
+    pub sequence: i32,
+    pub transactional: bool,
     /// `Some(true)` for a commit marker, `Some(false)` for an abort marker, and `None` for data.
-    pub(crate) marker: Option<bool>,
+    pub marker: Option<bool>,
     /// Offsets and values of its records.
-    pub(crate) records: Vec<(i64, String)>,
+    pub records: Vec<(i64, String)>,
 }
 
 /// Decodes batches and asserts their checksums. Like a consumer, it ignores a partial batch at the end.
-pub(crate) fn read(mut bytes: Bytes) -> Vec<Stored> {
+pub fn read(mut bytes: Bytes) -> Vec<Stored> {
     let mut batches = Vec::new();
     while bytes.len() >= RECORDS_FROM {
         let length = usize::try_from((&bytes[8..12]).get_i32()).unwrap() + 12;
@@ -215,7 +215,7 @@ fn read_records(body: &mut &[u8], base_offset: i64, count: i32) -> Vec<(i64, Str
     records
 }
 
-pub(crate) fn put_varint(out: &mut Vec<u8>, value: i64) {
+pub fn put_varint(out: &mut Vec<u8>, value: i64) {
     let mut rest = u64::from_ne_bytes(((value << 1) ^ (value >> 63)).to_ne_bytes());
     while rest >= 0x80 {
         out.push(u8::try_from(rest & 0x7f).unwrap() | 0x80);
@@ -254,7 +254,7 @@ fn take_nullable(from: &mut &[u8]) -> Option<Vec<u8>> {
     Some(bytes.to_vec())
 }
 
-pub(crate) fn compress(codec: Codec, bytes: &[u8]) -> Vec<u8> {
+pub fn compress(codec: Codec, bytes: &[u8]) -> Vec<u8> {
     match codec {
         Codec::None => bytes.to_vec(),
         Codec::Gzip => {
@@ -293,7 +293,7 @@ fn decompress(codec: i16, bytes: &[u8]) -> Vec<u8> {
     out
 }
 
-pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
+pub fn crc32c(bytes: &[u8]) -> u32 {
     let step = |crc: u32, _| if crc & 1 == 1 { (crc >> 1) ^ 0x82f6_3b78 } else { crc >> 1 };
     !bytes.iter().fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), step))
 }

@@ -1,10 +1,9 @@
 //! Measures one broker with many partitions, groups and connections at the same time.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use kafka_protocol::messages::{FetchRequest, HeartbeatRequest};
-use oncelog::clock::Clock;
 
 use crate::abuse::allow_all_files;
 use crate::child::now;
@@ -78,7 +77,7 @@ fn load(broker: &Broker, scale: Scale, time: Duration) {
 
 /// With an old timestamp, the first marker of each partition would start a new segment.
 fn recent(batch: Batch) -> Batch {
-    Batch { timestamp: Clock::system().now().wall_ms, ..batch }
+    Batch { timestamp: UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap(), ..batch }
 }
 
 /// Visits every client once in each interval, evenly spread, or as fast as it can if that is slower.

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use crate::raw::Client;
 
 /// The timeout for any expected event.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub const PATIENCE: Duration = Duration::from_secs(20);
 /// The polling interval.
 const GLANCE: Duration = Duration::from_millis(2);
 
@@ -24,12 +24,12 @@ const GLANCE: Duration = Duration::from_millis(2);
 const API_VERSIONS: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
 
 #[expect(clippy::disallowed_methods, reason = "a test may look at the clock")]
-pub(crate) fn now() -> Instant {
+pub fn now() -> Instant {
     Instant::now()
 }
 
 /// Polls until the closure returns a value. Panics after [`PATIENCE`].
-pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let began = now();
     loop {
         if let Some(seen) = look() {
@@ -42,7 +42,7 @@ pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
 
 /// Returns a free port below the ephemeral range. Otherwise, while the broker is down, a reconnecting client could take
 /// the port or connect to itself.
-pub(crate) fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = 20_000 + u16::try_from(std::process::id() % 120).unwrap() * 100;
     eventually("a free port", || {
@@ -52,7 +52,7 @@ pub(crate) fn free_port() -> u16 {
 }
 
 /// Builds a command that picks up no settings from the environment or from a configuration file.
-pub(crate) fn quiet(program: &Path, dir: &Path) -> Command {
+pub fn quiet(program: &Path, dir: &Path) -> Command {
     let mut command = Command::new(program);
     let means_something = |name: &str| ["ONCELOG_", "KAFKA_", "OTEL_"].iter().any(|front| name.starts_with(front));
     for (name, _) in std::env::vars().filter(|(name, _)| means_something(name)) {
@@ -64,15 +64,15 @@ pub(crate) fn quiet(program: &Path, dir: &Path) -> Command {
 
 /// The exit code and output of a finished process.
 #[derive(Debug)]
-pub(crate) struct Said {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-    pub(crate) took: Duration,
+pub struct Said {
+    pub code: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
+    pub took: Duration,
 }
 
 /// Runs the command to completion.
-pub(crate) fn run(command: &mut Command) -> Said {
+pub fn run(command: &mut Command) -> Said {
     let began = now();
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let ended = catch_unwind(AssertUnwindSafe(|| eventually("its end", || child.try_wait().unwrap())));
@@ -92,7 +92,7 @@ pub(crate) fn run(command: &mut Command) -> Said {
 }
 
 /// A broker process that keeps its port across restarts. Dropping it kills the process.
-pub(crate) struct Server {
+pub struct Server {
     child: Child,
     command: Command,
     port: u16,
@@ -101,17 +101,17 @@ pub(crate) struct Server {
 
 impl Server {
     /// Starts `program` on a new temporary directory.
-    pub(crate) fn of(program: &Path, settings: &[&str]) -> Self {
+    pub fn of(program: &Path, settings: &[&str]) -> Self {
         Self::among(program, settings, &[])
     }
 
     /// Like `of`, with environment variables.
-    pub(crate) fn among(program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
+    pub fn among(program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
         Self::on(TempDir::new().unwrap(), program, settings, variables)
     }
 
     /// Like `among`, on a directory that may already contain `data`.
-    pub(crate) fn on(dir: TempDir, program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
+    pub fn on(dir: TempDir, program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
         let port = free_port();
         let mut command = quiet(program, dir.path());
         command.envs(variables.iter().copied());
@@ -128,7 +128,7 @@ impl Server {
     }
 
     /// Spawns the command and waits until it serves. It must listen on `port` and log to standard error.
-    pub(crate) fn run(mut command: Command, dir: TempDir, port: u16) -> Self {
+    pub fn run(mut command: Command, dir: TempDir, port: u16) -> Self {
         let child = spawn(&mut command, dir.path());
         let mut server = Self { child, command, port, dir };
         server.wait_until_it_serves();
@@ -144,17 +144,17 @@ impl Server {
         });
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], self.port))
     }
 
-    pub(crate) fn connect(&self) -> Client {
+    pub fn connect(&self) -> Client {
         Client::connect(self.address())
     }
 
     /// Reconnects until the broker responds. Connecting is not enough, because an exiting process closes its sockets
     /// one by one.
-    pub(crate) fn connect_again(&self) -> Client {
+    pub fn connect_again(&self) -> Client {
         eventually("a broker that serves again", || {
             let mut stream = TcpStream::connect(self.address()).ok()?;
             stream.write_all(API_VERSIONS).ok()?;
@@ -164,26 +164,26 @@ impl Server {
     }
 
     /// The parent of the broker's `data` directory.
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
     /// Whether the broker is still running with this process id.
-    pub(crate) fn is_same_process(&self, pid: u32) -> bool {
+    pub fn is_same_process(&self, pid: u32) -> bool {
         self.child.id() == pid && Path::new(&format!("/proc/{pid}")).exists()
     }
 
     /// Returns the log output, including that from before restarts.
-    pub(crate) fn log(&self) -> String {
+    pub fn log(&self) -> String {
         std::fs::read_to_string(log_path(self.dir.path())).unwrap()
     }
 
     /// Returns the admin address from the log, where it appears shortly after the broker starts serving.
-    pub(crate) fn admin(&self) -> String {
+    pub fn admin(&self) -> String {
         eventually("a line that says where the admin port is", || {
             let log = self.log();
             let (_, behind) = log.rsplit_once(" admin=")?;
@@ -193,47 +193,47 @@ impl Server {
     }
 
     /// Fetches a page from the admin port. Returns `None` if the port does not respond.
-    pub(crate) fn page(&self, path: &str) -> Option<String> {
+    pub fn page(&self, path: &str) -> Option<String> {
         page(&self.admin(), path)
     }
 
     /// Returns all metric series by name and labels, or `None` if the admin port does not respond.
-    pub(crate) fn metrics(&self) -> Option<BTreeMap<String, f64>> {
+    pub fn metrics(&self) -> Option<BTreeMap<String, f64>> {
         self.page("/metrics").map(|text| series(&text))
     }
 
     /// Whether the last startup followed a clean shutdown.
-    pub(crate) fn started_clean(&self) -> bool {
+    pub fn started_clean(&self) -> bool {
         let log = self.log();
         let (_, behind) = log.rsplit_once(" clean=").expect("a line that says whether the end was clean");
         behind.starts_with("true")
     }
 
     /// Sends SIGKILL.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
     /// Sends SIGTERM and waits for the process to exit.
-    pub(crate) fn terminate(&mut self) -> ExitStatus {
+    pub fn terminate(&mut self) -> ExitStatus {
         kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
         self.end()
     }
 
     /// Waits for the process to exit.
-    pub(crate) fn end(&mut self) -> ExitStatus {
+    pub fn end(&mut self) -> ExitStatus {
         eventually("the end of the broker", || self.child.try_wait().unwrap())
     }
 
     /// Restarts the exited process and waits until it serves requests.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.spawn_again();
         self.wait_until_it_serves();
     }
 
     /// Like `start_again`, but returns false if the broker exits with an error message instead.
-    pub(crate) fn start_unless_refused(&mut self) -> bool {
+    pub fn start_unless_refused(&mut self) -> bool {
         self.spawn_again();
         eventually("a broker that serves or has refused to", || match self.child.try_wait().unwrap() {
             Some(status) => {
@@ -245,13 +245,13 @@ impl Server {
     }
 
     /// Restarts the exited process without waiting.
-    pub(crate) fn spawn_again(&mut self) {
+    pub fn spawn_again(&mut self) {
         self.child = spawn(&mut self.command, self.dir.path());
     }
 }
 
 /// Fetches a page from an admin port. Returns `None` if the response is missing or incomplete.
-pub(crate) fn page(admin: &str, path: &str) -> Option<String> {
+pub fn page(admin: &str, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(admin).ok()?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").ok()?;
     let mut answer = String::new();
@@ -261,7 +261,7 @@ pub(crate) fn page(admin: &str, path: &str) -> Option<String> {
 }
 
 /// Parses Prometheus text into values by series.
-pub(crate) fn series(text: &str) -> BTreeMap<String, f64> {
+pub fn series(text: &str) -> BTreeMap<String, f64> {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines
         .map(|line| line.rsplit_once(' ').unwrap())

@@ -5,15 +5,15 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 /// A response whose body has not been read yet.
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) head: String,
-    pub(crate) body: BufReader<TcpStream>,
+pub struct Answer {
+    pub status: u16,
+    pub head: String,
+    pub body: BufReader<TcpStream>,
 }
 
 /// `line` is the method and path. The request uses HTTP/1.0, so that the response is not chunked and ends with the
 /// connection.
-pub(crate) fn request(at: SocketAddr, line: &str, headers: &[&str], body: &str) -> Answer {
+pub fn request(at: SocketAddr, line: &str, headers: &[&str], body: &str) -> Answer {
     let mut socket = TcpStream::connect(at).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     let headers: String = headers.iter().flat_map(|header| [header, "\r\n"]).collect();
@@ -25,13 +25,13 @@ pub(crate) fn request(at: SocketAddr, line: &str, headers: &[&str], body: &str) 
 }
 
 impl Answer {
-    pub(crate) fn bytes(mut self) -> Vec<u8> {
+    pub fn bytes(mut self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.body.read_to_end(&mut bytes).unwrap();
         bytes
     }
 
-    pub(crate) fn json(self) -> serde_json::Value {
+    pub fn json(self) -> serde_json::Value {
         serde_json::from_slice(&self.bytes()).unwrap()
     }
 }

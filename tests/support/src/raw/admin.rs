@@ -19,14 +19,14 @@ use super::txn::Member;
 use super::{Client, text};
 
 /// Builds an OffsetFetch v8 request for one partition.
-pub(crate) fn offset_fetch_request(group: &str, topic: &str, part: i32, stable: bool) -> OffsetFetchRequest {
+pub fn offset_fetch_request(group: &str, topic: &str, part: i32, stable: bool) -> OffsetFetchRequest {
     let topic = OffsetFetchRequestTopics::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let group = OffsetFetchRequestGroup::default().with_group_id(text(group).into()).with_topics(Some(vec![topic]));
     OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(stable)
 }
 
 /// Returns the error code and offset of a single-partition response. A missing offset is -1.
-pub(crate) fn offset_fetched(answer: &OffsetFetchResponse) -> (i16, i64) {
+pub fn offset_fetched(answer: &OffsetFetchResponse) -> (i16, i64) {
     let group = &answer.groups[0];
     if group.error_code != 0 {
         return (group.error_code, -1);
@@ -37,7 +37,7 @@ pub(crate) fn offset_fetched(answer: &OffsetFetchResponse) -> (i16, i64) {
 
 impl Client {
     /// Sends ApiVersions with a client software name.
-    pub(crate) fn api_versions(&mut self) -> ApiVersionsResponse {
+    pub fn api_versions(&mut self) -> ApiVersionsResponse {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text("raw"))
             .with_client_software_version(text("1.0"));
@@ -45,7 +45,7 @@ impl Client {
     }
 
     /// Requests metadata for `topics`, or for all topics if `None`. `make` allows auto-creation.
-    pub(crate) fn metadata(&mut self, topics: Option<&[&str]>, make: bool) -> MetadataResponse {
+    pub fn metadata(&mut self, topics: Option<&[&str]>, make: bool) -> MetadataResponse {
         let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(text(name).into()));
         let request = MetadataRequest::default()
             .with_topics(topics.map(|topics| topics.iter().map(topic).collect()))
@@ -53,11 +53,11 @@ impl Client {
         self.call(9, &request)
     }
 
-    pub(crate) fn create_topic(&mut self, name: &str, partitions: i32) -> i16 {
+    pub fn create_topic(&mut self, name: &str, partitions: i32) -> i16 {
         self.create_topic_with(name, partitions, &[])
     }
 
-    pub(crate) fn create_topic_with(&mut self, name: &str, partitions: i32, configs: &[(&str, &str)]) -> i16 {
+    pub fn create_topic_with(&mut self, name: &str, partitions: i32, configs: &[(&str, &str)]) -> i16 {
         let config = |(name, value): &(&str, &str)| {
             CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
         };
@@ -70,7 +70,7 @@ impl Client {
     }
 
     /// Sends CreatePartitions without assignments. Returns each topic's name, error code and whether it has a message.
-    pub(crate) fn create_partitions(
+    pub fn create_partitions(
         &mut self,
         version: i16,
         topics: &[(&str, i32)],
@@ -88,7 +88,7 @@ impl Client {
     }
 
     /// Sends IncrementalAlterConfigs for one resource. The operations are 0 SET, 1 DELETE, 2 APPEND and 3 SUBTRACT.
-    pub(crate) fn alter_keys(&mut self, (kind, name): (i8, &str), keys: &[(&str, i8, Option<&str>)]) -> i16 {
+    pub fn alter_keys(&mut self, (kind, name): (i8, &str), keys: &[(&str, i8, Option<&str>)]) -> i16 {
         let key = |(key, operation, value): &(&str, i8, Option<&str>)| {
             let key = incremental_alter_configs_request::AlterableConfig::default().with_name(text(key));
             key.with_config_operation(*operation).with_value(value.map(text))
@@ -102,13 +102,13 @@ impl Client {
     }
 
     /// Sets configuration overrides of a topic.
-    pub(crate) fn set_topic(&mut self, topic: &str, keys: &[(&str, &str)]) -> i16 {
+    pub fn set_topic(&mut self, topic: &str, keys: &[(&str, &str)]) -> i16 {
         let keys: Vec<_> = keys.iter().map(|(key, value)| (*key, 0, Some(*value))).collect();
         self.alter_keys((2, topic), &keys)
     }
 
     /// Returns the topic's configuration overrides, sorted by key.
-    pub(crate) fn given_to(&mut self, topic: &str) -> Vec<(String, String)> {
+    pub fn given_to(&mut self, topic: &str) -> Vec<(String, String)> {
         let resource = DescribeConfigsResource::default()
             .with_resource_type(2)
             .with_resource_name(text(topic))
@@ -118,13 +118,13 @@ impl Client {
         given.map(|config| (config.name.to_string(), config.value.as_deref().unwrap_or_default().to_owned())).collect()
     }
 
-    pub(crate) fn delete_topic(&mut self, name: &str) -> i16 {
+    pub fn delete_topic(&mut self, name: &str) -> i16 {
         let request = DeleteTopicsRequest::default().with_topic_names(vec![text(name).into()]);
         self.call(5, &request).responses[0].error_code
     }
 
     /// Returns the error code and the new log start offset, which is -1 after an error.
-    pub(crate) fn delete_records(&mut self, version: i16, topic: &str, part: i32, offset: i64) -> (i16, i64) {
+    pub fn delete_records(&mut self, version: i16, topic: &str, part: i32, offset: i64) -> (i16, i64) {
         let partition = DeleteRecordsPartition::default().with_partition_index(part).with_offset(offset);
         let topic = DeleteRecordsTopic::default().with_name(text(topic).into()).with_partitions(vec![partition]);
         let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000);
@@ -133,7 +133,7 @@ impl Client {
     }
 
     /// Sends DescribeLogDirs for `parts`, or for all partitions if `None`.
-    pub(crate) fn log_dirs(&mut self, version: i16, parts: Option<&[(&str, &[i32])]>) -> DescribeLogDirsResponse {
+    pub fn log_dirs(&mut self, version: i16, parts: Option<&[(&str, &[i32])]>) -> DescribeLogDirsResponse {
         let topic = |(name, parts): &(&str, &[i32])| {
             DescribableLogDirTopic::default().with_topic(text(name).into()).with_partitions(parts.to_vec())
         };
@@ -141,7 +141,7 @@ impl Client {
         self.call(version, &DescribeLogDirsRequest::default().with_topics(topics))
     }
 
-    pub(crate) fn offset_commit(&mut self, group: &str, member: &Member, topic: &str, part: i32, offset: i64) -> i16 {
+    pub fn offset_commit(&mut self, group: &str, member: &Member, topic: &str, part: i32, offset: i64) -> i16 {
         let offset = OffsetCommitRequestPartition::default().with_partition_index(part).with_committed_offset(offset);
         let topic = OffsetCommitRequestTopic::default().with_name(text(topic).into()).with_partitions(vec![offset]);
         let request = OffsetCommitRequest::default()
@@ -154,7 +154,7 @@ impl Client {
     }
 
     /// Returns the error code and the committed offset, which is -1 if there is none.
-    pub(crate) fn offset_fetch(&mut self, group: &str, topic: &str, part: i32, stable: bool) -> (i16, i64) {
+    pub fn offset_fetch(&mut self, group: &str, topic: &str, part: i32, stable: bool) -> (i16, i64) {
         offset_fetched(&self.call(8, &offset_fetch_request(group, topic, part, stable)))
     }
 }

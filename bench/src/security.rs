@@ -23,7 +23,10 @@ pub(crate) fn secured(program: &Path, more: &[&str]) -> Server {
 }
 
 pub(crate) fn sign_in(server: &Server) -> Client {
-    server.connect().tls(&server.dir().join("data/certs/ca.crt"), None).signed_in("SCRAM-SHA-256", "bench", "secret")
+    let mut client = server.connect().tls(&server.dir().join("data/certs/ca.crt"), None);
+    assert_eq!(client.sasl_handshake(1, "PLAIN").error_code, 0, "SaslHandshake");
+    assert_eq!(client.sasl_authenticate("\0bench\0secret").error_code, 0, "SaslAuthenticate");
+    client
 }
 
 #[derive(Clone, Copy)]

@@ -12,16 +12,16 @@ use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 
 use super::child::{PATIENCE, now};
 
-pub(crate) type Producer = BaseProducer<Deliveries>;
+pub type Producer = BaseProducer<Deliveries>;
 
 /// Counts failed deliveries.
 #[derive(Default)]
-pub(crate) struct Deliveries {
+pub struct Deliveries {
     failed: AtomicUsize,
 }
 
 impl Deliveries {
-    pub(crate) fn failed(&self) -> usize {
+    pub fn failed(&self) -> usize {
         self.failed.load(Ordering::Acquire)
     }
 }
@@ -39,11 +39,11 @@ impl ProducerContext for Deliveries {
 }
 
 /// The timeout of one call, after which it is retried.
-pub(crate) const CALL: Duration = Duration::from_secs(5);
+pub const CALL: Duration = Duration::from_secs(5);
 
 /// A non-retriable failure of a transactional call.
 #[derive(Debug, Clone)]
-pub(crate) enum Stop {
+pub enum Stop {
     /// The transaction must be aborted.
     Abort(KafkaError),
     /// The producer must be replaced.
@@ -51,7 +51,7 @@ pub(crate) enum Stop {
 }
 
 impl Stop {
-    pub(crate) fn error(&self) -> &KafkaError {
+    pub fn error(&self) -> &KafkaError {
         match self {
             Self::Abort(error) | Self::StartOver(error) => error,
         }
@@ -59,7 +59,7 @@ impl Stop {
 }
 
 /// Returns the settings that all clients share. Short backoffs make them reconnect quickly after a restart.
-pub(crate) fn client(bootstrap: &str) -> ClientConfig {
+pub fn client(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config
         .set("bootstrap.servers", bootstrap)
@@ -71,14 +71,14 @@ pub(crate) fn client(bootstrap: &str) -> ClientConfig {
 }
 
 /// Creates a producer with this transactional id.
-pub(crate) fn producer(bootstrap: &str, id: &str) -> Producer {
+pub fn producer(bootstrap: &str, id: &str) -> Producer {
     let mut config = client(bootstrap);
     config.set("transactional.id", id).set("transaction.timeout.ms", "60000").set("linger.ms", "0");
     config.create_with_context(Deliveries::default()).unwrap()
 }
 
 /// Creates a consumer for manual assignment. Its group is used only for offsets.
-pub(crate) fn consumer(bootstrap: &str, group: &str, isolation: &str) -> BaseConsumer {
+pub fn consumer(bootstrap: &str, group: &str, isolation: &str) -> BaseConsumer {
     let mut config = client(bootstrap);
     config
         .set("group.id", group)
@@ -91,7 +91,7 @@ pub(crate) fn consumer(bootstrap: &str, group: &str, isolation: &str) -> BaseCon
 }
 
 /// Retries a transactional call while its error is retriable, as librdkafka's manual recommends.
-pub(crate) fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
+pub fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
     let began = now();
     loop {
         let Err(error) = call() else { return Ok(()) };
@@ -110,7 +110,7 @@ pub(crate) fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
 }
 
 /// Waits until every record is acknowledged or has failed. The client's own `flush` polls only ten times a second.
-pub(crate) fn flush(producer: &Producer) {
+pub fn flush(producer: &Producer) {
     let began = now();
     while producer.in_flight_count() > 0 {
         producer.poll(Duration::from_millis(1));
@@ -119,7 +119,7 @@ pub(crate) fn flush(producer: &Producer) {
 }
 
 /// Aborts while polling for delivery reports. The abort waits for the reports of purged records but does not poll.
-pub(crate) fn abort(producer: &Producer) -> Result<(), Stop> {
+pub fn abort(producer: &Producer) -> Result<(), Stop> {
     settle(|| {
         producer.poll(Duration::ZERO);
         producer.abort_transaction(Duration::from_millis(200))
@@ -127,7 +127,7 @@ pub(crate) fn abort(producer: &Producer) -> Result<(), Stop> {
 }
 
 /// Retries until the call succeeds, because the broker may be down.
-pub(crate) fn again<T>(what: &str, ask: impl Fn() -> KafkaResult<T>) -> T {
+pub fn again<T>(what: &str, ask: impl Fn() -> KafkaResult<T>) -> T {
     let began = now();
     loop {
         match ask() {
@@ -138,7 +138,7 @@ pub(crate) fn again<T>(what: &str, ask: impl Fn() -> KafkaResult<T>) -> T {
 }
 
 /// Returns the group's committed offset in each partition of a topic, or 0 if there is none.
-pub(crate) fn committed(consumer: &BaseConsumer, topic: &str, partitions: i32) -> Vec<i64> {
+pub fn committed(consumer: &BaseConsumer, topic: &str, partitions: i32) -> Vec<i64> {
     let mut asked = TopicPartitionList::new();
     for partition in 0..partitions {
         asked.add_partition(topic, partition);
@@ -157,7 +157,7 @@ pub(crate) fn committed(consumer: &BaseConsumer, topic: &str, partitions: i32) -
 }
 
 /// Returns all visible values of each partition.
-pub(crate) fn read(bootstrap: &str, topic: &str, partitions: i32, isolation: &str) -> Vec<Vec<String>> {
+pub fn read(bootstrap: &str, topic: &str, partitions: i32, isolation: &str) -> Vec<Vec<String>> {
     let consumer = consumer(bootstrap, "nobody", isolation);
     let mut from_start = TopicPartitionList::new();
     for partition in 0..partitions {
@@ -182,7 +182,7 @@ pub(crate) fn read(bootstrap: &str, topic: &str, partitions: i32, isolation: &st
 }
 
 /// Whether the error only means that the broker is unavailable.
-pub(crate) fn is_passing(error: &KafkaError) -> bool {
+pub fn is_passing(error: &KafkaError) -> bool {
     let KafkaError::MessageConsumption(code) = error else { return false };
     matches!(
         code,

@@ -13,39 +13,39 @@ use super::batch::{self, Batch, Stored};
 use super::{Client, text};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Isolation {
+pub enum Isolation {
     ReadUncommitted = 0,
     ReadCommitted = 1,
 }
 
 /// The Produce result of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Appended {
-    pub(crate) code: i16,
-    pub(crate) base_offset: i64,
-    pub(crate) log_append_time: i64,
-    pub(crate) log_start: i64,
+pub struct Appended {
+    pub code: i16,
+    pub base_offset: i64,
+    pub log_append_time: i64,
+    pub log_start: i64,
 }
 
 /// The Fetch result of one partition.
 #[derive(Debug, Clone)]
-pub(crate) struct Fetched {
-    pub(crate) code: i16,
-    pub(crate) high_watermark: i64,
-    pub(crate) last_stable: i64,
-    pub(crate) log_start: i64,
+pub struct Fetched {
+    pub code: i16,
+    pub high_watermark: i64,
+    pub last_stable: i64,
+    pub log_start: i64,
     /// Producer ids and first offsets of aborted transactions.
-    pub(crate) aborted: Option<Vec<(i64, i64)>>,
-    pub(crate) records: Bytes,
+    pub aborted: Option<Vec<(i64, i64)>>,
+    pub records: Bytes,
 }
 
 /// The beginning of a partition, for [`Client::list_offsets`].
-pub(crate) const EARLIEST: i64 = -2;
+pub const EARLIEST: i64 = -2;
 /// The end of a partition.
-pub(crate) const LATEST: i64 = -1;
+pub const LATEST: i64 = -1;
 
 /// Builds a Produce v9 request with one batch.
-pub(crate) fn produce_request(topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> ProduceRequest {
+pub fn produce_request(topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> ProduceRequest {
     let data = PartitionProduceData::default().with_index(part).with_records(Some(Bytes::from(records)));
     let topic = TopicProduceData::default().with_name(text(topic).into()).with_partition_data(vec![data]);
     ProduceRequest::default()
@@ -56,7 +56,7 @@ pub(crate) fn produce_request(topic: &str, part: i32, txn: Option<&str>, records
 }
 
 /// Builds a sessionless Fetch v12 request for one partition that does not wait for data.
-pub(crate) fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isolation) -> FetchRequest {
+pub fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isolation) -> FetchRequest {
     let part =
         FetchPartition::default().with_partition(part).with_fetch_offset(offset).with_partition_max_bytes(1 << 20);
     let topic = FetchTopic::default().with_topic(text(topic).into()).with_partitions(vec![part]);
@@ -72,7 +72,7 @@ pub(crate) fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isol
 }
 
 /// Builds a ListOffsets v8 request for one partition.
-pub(crate) fn list_offsets_request(topic: &str, part: i32, timestamp: i64, isolation: Isolation) -> ListOffsetsRequest {
+pub fn list_offsets_request(topic: &str, part: i32, timestamp: i64, isolation: Isolation) -> ListOffsetsRequest {
     let part = ListOffsetsPartition::default().with_partition_index(part).with_timestamp(timestamp);
     let topic = ListOffsetsTopic::default().with_name(text(topic).into()).with_partitions(vec![part]);
     ListOffsetsRequest::default()
@@ -83,7 +83,7 @@ pub(crate) fn list_offsets_request(topic: &str, part: i32, timestamp: i64, isola
 
 impl Appended {
     /// Reads a single-partition response.
-    pub(crate) fn of(answer: &ProduceResponse) -> Self {
+    pub fn of(answer: &ProduceResponse) -> Self {
         let result = &answer.responses[0].partition_responses[0];
         Self {
             code: result.error_code,
@@ -96,21 +96,21 @@ impl Appended {
 
 impl Client {
     /// Produces a batch with acks=all.
-    pub(crate) fn produce(&mut self, topic: &str, part: i32, txn: Option<&str>, batch: &Batch) -> Appended {
+    pub fn produce(&mut self, topic: &str, part: i32, txn: Option<&str>, batch: &Batch) -> Appended {
         self.produce_bytes(topic, part, txn, batch.bytes())
     }
 
     /// Produces arbitrary bytes with acks=all.
-    pub(crate) fn produce_bytes(&mut self, topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> Appended {
+    pub fn produce_bytes(&mut self, topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> Appended {
         Appended::of(&self.call(9, &produce_request(topic, part, txn, records)))
     }
 
-    pub(crate) fn fetch(&mut self, topic: &str, part: i32, offset: i64, isolation: Isolation) -> Fetched {
+    pub fn fetch(&mut self, topic: &str, part: i32, offset: i64, isolation: Isolation) -> Fetched {
         Fetched::of(&self.call(12, &fetch_request(topic, part, offset, isolation)))
     }
 
     /// Returns the offset and value of every record from this offset on that is visible at this isolation level.
-    pub(crate) fn read_from(
+    pub fn read_from(
         &mut self,
         (topic, part): (&str, i32),
         mut offset: i64,
@@ -129,20 +129,14 @@ impl Client {
     }
 
     /// Returns the values of all visible records in the partition.
-    pub(crate) fn read_all(&mut self, topic: &str, part: i32, isolation: Isolation) -> Vec<String> {
+    pub fn read_all(&mut self, topic: &str, part: i32, isolation: Isolation) -> Vec<String> {
         let (code, start, _) = self.list_offsets(topic, part, EARLIEST, Isolation::ReadUncommitted);
         assert_eq!(code, 0, "ListOffsets of {topic}-{part}");
         self.read_from((topic, part), start, isolation).into_iter().map(|(_, value)| value).collect()
     }
 
     /// Returns the error code, offset and timestamp.
-    pub(crate) fn list_offsets(
-        &mut self,
-        topic: &str,
-        part: i32,
-        timestamp: i64,
-        isolation: Isolation,
-    ) -> (i16, i64, i64) {
+    pub fn list_offsets(&mut self, topic: &str, part: i32, timestamp: i64, isolation: Isolation) -> (i16, i64, i64) {
         let answer = self.call(8, &list_offsets_request(topic, part, timestamp, isolation));
         let result = &answer.topics[0].partitions[0];
         (result.error_code, result.offset, result.timestamp)
@@ -151,7 +145,7 @@ impl Client {
 
 impl Fetched {
     /// Reads a single-partition response.
-    pub(crate) fn of(answer: &FetchResponse) -> Self {
+    pub fn of(answer: &FetchResponse) -> Self {
         assert_eq!(answer.error_code, 0, "Fetch");
         let result = &answer.responses[0].partitions[0];
         let pairs =
@@ -166,13 +160,13 @@ impl Fetched {
         }
     }
 
-    pub(crate) fn batches(&self) -> Vec<Stored> {
+    pub fn batches(&self) -> Vec<Stored> {
         batch::read(self.records.clone())
     }
 
     /// Returns the records that a consumer would deliver. It skips markers and, under `read_committed`, aborted
     /// records.
-    pub(crate) fn shown(&self, isolation: Isolation) -> Vec<(i64, String)> {
+    pub fn shown(&self, isolation: Isolation) -> Vec<(i64, String)> {
         let mut begins = self.aborted.clone().unwrap_or_default();
         begins.sort_by_key(|(_, first)| *first);
         let mut begins = begins.into_iter().peekable();

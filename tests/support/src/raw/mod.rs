@@ -1,12 +1,13 @@
 //! A low-level Kafka client that sends exactly the request and version that a test specifies.
 
-pub(crate) mod admin;
-pub(crate) mod batch;
-pub(crate) mod data;
-pub(crate) mod groups;
-pub(crate) mod http;
-mod secure;
-pub(crate) mod txn;
+pub mod admin;
+pub mod batch;
+pub mod data;
+pub mod groups;
+pub mod http;
+pub mod secure;
+pub mod txn;
+pub mod versioned;
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -20,7 +21,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// One connection.
-pub(crate) struct Client {
+pub struct Client {
     stream: secure::Stream,
     next_id: i32,
     client_id: Option<StrBytes>,
@@ -28,23 +29,23 @@ pub(crate) struct Client {
 
 /// A handle for receiving the response to an in-flight request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Sent {
+pub struct Sent {
     id: i32,
     version: i16,
 }
 
 /// The result of reading a connection until it closes.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Ended {
-    pub(crate) received: Vec<u8>,
+pub struct Ended {
+    pub received: Vec<u8>,
 }
 
 impl Client {
-    pub(crate) fn connect(address: SocketAddr) -> Self {
+    pub fn connect(address: SocketAddr) -> Self {
         Self::try_connect(address).unwrap()
     }
 
-    pub(crate) fn try_connect(address: SocketAddr) -> io::Result<Self> {
+    pub fn try_connect(address: SocketAddr) -> io::Result<Self> {
         let stream = TcpStream::connect(address)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(PATIENCE))?;
@@ -54,50 +55,50 @@ impl Client {
     }
 
     /// The address that the broker sees.
-    pub(crate) fn own_address(&self) -> SocketAddr {
+    pub fn own_address(&self) -> SocketAddr {
         self.stream.socket.local_addr().unwrap()
     }
 
     /// Sets the client id.
-    pub(crate) fn named(mut self, client_id: Option<&str>) -> Self {
+    pub fn named(mut self, client_id: Option<&str>) -> Self {
         self.client_id = client_id.map(text);
         self
     }
 
     /// Sends a request and waits for the response.
-    pub(crate) fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
+    pub fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         let sent = self.send(version, request);
         self.receive::<R>(sent)
     }
 
     /// Like `call`, but returns I/O errors. A malformed response still panics.
-    pub(crate) fn try_call<R: Request>(&mut self, version: i16, request: &R) -> io::Result<R::Response> {
+    pub fn try_call<R: Request>(&mut self, version: i16, request: &R) -> io::Result<R::Response> {
         let sent = self.try_send(version, request)?;
         self.try_receive::<R>(sent)
     }
 
     /// Like `send`, but returns I/O errors.
-    pub(crate) fn try_send<R: Request>(&mut self, version: i16, request: &R) -> io::Result<Sent> {
+    pub fn try_send<R: Request>(&mut self, version: i16, request: &R) -> io::Result<Sent> {
         let (sent, frame) = self.number(version, request);
         self.stream.write_all(&frame)?;
         Ok(sent)
     }
 
     /// Like `receive`, but returns I/O errors.
-    pub(crate) fn try_receive<R: Request>(&mut self, sent: Sent) -> io::Result<R::Response> {
+    pub fn try_receive<R: Request>(&mut self, sent: Sent) -> io::Result<R::Response> {
         let frame = self.try_receive_frame()?;
         Ok(answer::<R>(sent, frame))
     }
 
     /// Sends a request without waiting. Responses arrive in request order.
-    pub(crate) fn send<R: Request>(&mut self, version: i16, request: &R) -> Sent {
+    pub fn send<R: Request>(&mut self, version: i16, request: &R) -> Sent {
         let (sent, frame) = self.number(version, request);
         self.send_bytes(&frame);
         sent
     }
 
     /// Sends a body in a version that the codec lacks, and returns the body of the response.
-    pub(crate) fn call_encoded<R: Request>(&mut self, version: i16, body: &[u8]) -> Bytes {
+    pub fn call_encoded<R: Request>(&mut self, version: i16, body: &[u8]) -> Bytes {
         self.send_bytes(&frame::<R>(Sent { id: 0, version }, self.client_id.clone(), body));
         let mut frame = self.receive_frame();
         ResponseHeader::decode(&mut frame, R::Response::header_version(version)).unwrap();
@@ -105,7 +106,7 @@ impl Client {
     }
 
     /// Encodes a request, so that several can be sent with one write.
-    pub(crate) fn framed<R: Request>(&mut self, version: i16, request: &R) -> Vec<u8> {
+    pub fn framed<R: Request>(&mut self, version: i16, request: &R) -> Vec<u8> {
         self.number(version, request).1
     }
 
@@ -119,13 +120,13 @@ impl Client {
     }
 
     /// Reads the next response, which must belong to `sent`.
-    pub(crate) fn receive<R: Request>(&mut self, sent: Sent) -> R::Response {
+    pub fn receive<R: Request>(&mut self, sent: Sent) -> R::Response {
         let frame = self.receive_frame();
         answer::<R>(sent, frame)
     }
 
     /// Reads the next frame and returns it without its length prefix.
-    pub(crate) fn receive_frame(&mut self) -> Bytes {
+    pub fn receive_frame(&mut self) -> Bytes {
         self.try_receive_frame().expect("a whole answer")
     }
 
@@ -138,7 +139,7 @@ impl Client {
     }
 
     /// Sends raw bytes. If the peer has closed the connection, only the next read reports it.
-    pub(crate) fn send_bytes(&mut self, bytes: &[u8]) {
+    pub fn send_bytes(&mut self, bytes: &[u8]) {
         match self.stream.write_all(bytes) {
             Err(error) if !is_end(error.kind()) => panic!("cannot send: {error}"),
             Ok(()) | Err(_) => {}
@@ -146,14 +147,14 @@ impl Client {
     }
 
     /// Shuts down the write half of the connection.
-    pub(crate) fn shut(&mut self) {
+    pub fn shut(&mut self) {
         if let Err(error) = self.stream.socket.shutdown(Shutdown::Write) {
             assert_eq!(error.kind(), ErrorKind::NotConnected, "{error}");
         }
     }
 
     /// Reads until the peer closes the connection, and panics on a timeout.
-    pub(crate) fn ended(mut self) -> Ended {
+    pub fn ended(mut self) -> Ended {
         let mut received = Vec::new();
         if let Err(error) = self.stream.read_to_end(&mut received) {
             assert!(is_end(error.kind()), "the connection stays open: {error}");
@@ -190,13 +191,13 @@ fn frame<R: Request>(sent: Sent, client_id: Option<StrBytes>, body: &[u8]) -> Ve
 }
 
 /// Adds a length prefix.
-pub(crate) fn framed(bytes: &[u8]) -> Vec<u8> {
+pub fn framed(bytes: &[u8]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(4 + bytes.len());
     frame.put_i32(i32::try_from(bytes.len()).unwrap());
     frame.put_slice(bytes);
     frame
 }
 
-pub(crate) fn text(text: &str) -> StrBytes {
+pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }

@@ -13,17 +13,17 @@ use super::txn::Member;
 use super::{Client, text};
 
 /// Consumer metadata of version 0 that names one topic.
-pub(crate) fn reads(topic: &str) -> Vec<u8> {
+pub fn reads(topic: &str) -> Vec<u8> {
     let length = i16::try_from(topic.len()).unwrap();
     [&[0, 0, 0, 0, 0, 1][..], &length.to_be_bytes(), topic.as_bytes(), &[0xff; 4]].concat()
 }
 
 /// The top-level error code of OffsetDelete, and the error codes by topic and partition.
-pub(crate) type OffsetsDeleted = (i16, Vec<(String, Vec<(i32, i16)>)>);
+pub type OffsetsDeleted = (i16, Vec<(String, Vec<(i32, i16)>)>);
 
 impl Client {
     /// Joins an empty group, using a version that predates MEMBER_ID_REQUIRED.
-    pub(crate) fn join(&mut self, group: &str, kind: &str, metadata: &[u8]) -> Member {
+    pub fn join(&mut self, group: &str, kind: &str, metadata: &[u8]) -> Member {
         let protocol = JoinGroupRequestProtocol::default()
             .with_name(text("range"))
             .with_metadata(Bytes::copy_from_slice(metadata));
@@ -39,7 +39,7 @@ impl Client {
     }
 
     /// Sends SyncGroup as a leader that assigns everything to itself.
-    pub(crate) fn sync(&mut self, group: &str, member: &Member, assignment: &[u8]) -> i16 {
+    pub fn sync(&mut self, group: &str, member: &Member, assignment: &[u8]) -> i16 {
         let own = SyncGroupRequestAssignment::default()
             .with_member_id(text(&member.id))
             .with_assignment(Bytes::copy_from_slice(assignment));
@@ -51,13 +51,13 @@ impl Client {
         self.call(2, &request).error_code
     }
 
-    pub(crate) fn leave(&mut self, group: &str, member: &Member) -> i16 {
+    pub fn leave(&mut self, group: &str, member: &Member) -> i16 {
         let request = LeaveGroupRequest::default().with_group_id(text(group).into()).with_member_id(text(&member.id));
         self.call(2, &request).error_code
     }
 
     /// Also requests the authorized operations if the version supports them.
-    pub(crate) fn describe_groups(&mut self, version: i16, groups: &[&str]) -> DescribeGroupsResponse {
+    pub fn describe_groups(&mut self, version: i16, groups: &[&str]) -> DescribeGroupsResponse {
         let request = DescribeGroupsRequest::default()
             .with_groups(groups.iter().map(|id| text(id).into()).collect())
             .with_include_authorized_operations(version >= 3);
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// Returns each group's id, protocol type, state and type.
-    pub(crate) fn list_groups(&mut self, version: i16, states: &[&str], types: &[&str]) -> Vec<[String; 4]> {
+    pub fn list_groups(&mut self, version: i16, states: &[&str], types: &[&str]) -> Vec<[String; 4]> {
         let request = ListGroupsRequest::default()
             .with_states_filter(states.iter().map(|state| text(state)).collect())
             .with_types_filter(types.iter().map(|kind| text(kind)).collect());
@@ -81,7 +81,7 @@ impl Client {
     }
 
     /// Returns each group's error code, sorted by group.
-    pub(crate) fn delete_groups(&mut self, version: i16, groups: &[&str]) -> Vec<(String, i16)> {
+    pub fn delete_groups(&mut self, version: i16, groups: &[&str]) -> Vec<(String, i16)> {
         let names = groups.iter().map(|id| text(id).into()).collect();
         let answer = self.call(version, &DeleteGroupsRequest::default().with_groups_names(names));
         let mut results: Vec<_> =
@@ -90,7 +90,7 @@ impl Client {
         results
     }
 
-    pub(crate) fn offset_delete(&mut self, group: &str, topics: &[(&str, &[i32])]) -> OffsetsDeleted {
+    pub fn offset_delete(&mut self, group: &str, topics: &[(&str, &[i32])]) -> OffsetsDeleted {
         let partition = |index: &i32| OffsetDeleteRequestPartition::default().with_partition_index(*index);
         let topic = |(name, parts): &(&str, &[i32])| {
             let partitions = parts.iter().map(partition).collect();

@@ -11,10 +11,10 @@ use kafka_protocol::messages::{
     InitProducerIdRequest, JoinGroupRequest, ProducerId, SyncGroupRequest, TxnOffsetCommitRequest,
 };
 
-use crate::raw::batch::{Batch, NOBODY, Pid};
-use crate::raw::data::{Appended, produce_request};
-use crate::raw::txn::Member;
-use crate::raw::{Client, Sent, text};
+use super::batch::{Batch, NOBODY, Pid};
+use super::data::{Appended, produce_request};
+use super::txn::Member;
+use super::{Client, Sent, text};
 
 /// How long transactions of these tests may stay open.
 const TIMEOUT_MS: i32 = 60_000;
@@ -28,11 +28,11 @@ fn end_request(id: &str, producer: Pid, commit: bool) -> EndTxnRequest {
 }
 
 impl Client {
-    pub(crate) fn init_in(&mut self, version: i16, id: Option<&str>, expected: Pid) -> (i16, Pid) {
+    pub fn init_in(&mut self, version: i16, id: Option<&str>, expected: Pid) -> (i16, Pid) {
         self.init_for(version, id, TIMEOUT_MS, expected)
     }
 
-    pub(crate) fn init_for(&mut self, version: i16, id: Option<&str>, timeout_ms: i32, expected: Pid) -> (i16, Pid) {
+    pub fn init_for(&mut self, version: i16, id: Option<&str>, timeout_ms: i32, expected: Pid) -> (i16, Pid) {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(id.map(|id| text(id).into()))
             .with_transaction_timeout_ms(timeout_ms)
@@ -45,7 +45,7 @@ impl Client {
     }
 
     /// Sends AddPartitionsToTxn and returns the error code that all partitions share (T-212).
-    pub(crate) fn add_in(&mut self, version: i16, (id, producer): (&str, Pid), parts: &[(&str, i32)]) -> i16 {
+    pub fn add_in(&mut self, version: i16, (id, producer): (&str, Pid), parts: &[(&str, i32)]) -> i16 {
         let topic = |(name, part): &(&str, i32)| {
             AddPartitionsToTxnTopic::default().with_name(text(name).into()).with_partitions(vec![*part])
         };
@@ -64,7 +64,7 @@ impl Client {
         codes[0]
     }
 
-    pub(crate) fn add_offsets_in(&mut self, version: i16, (id, producer): (&str, Pid), group: &str) -> i16 {
+    pub fn add_offsets_in(&mut self, version: i16, (id, producer): (&str, Pid), group: &str) -> i16 {
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(text(id).into())
             .with_producer_id(ProducerId(producer.id))
@@ -73,21 +73,21 @@ impl Client {
         self.call(version, &request).error_code
     }
 
-    pub(crate) fn end_in(&mut self, version: i16, id: &str, producer: Pid, commit: bool) -> i16 {
+    pub fn end_in(&mut self, version: i16, id: &str, producer: Pid, commit: bool) -> i16 {
         self.call(version, &end_request(id, producer, commit)).error_code
     }
 
     /// Sends EndTxn without waiting for the response.
-    pub(crate) fn send_end(&mut self, id: &str, producer: Pid, commit: bool) -> Sent {
+    pub fn send_end(&mut self, id: &str, producer: Pid, commit: bool) -> Sent {
         self.send(3, &end_request(id, producer, commit))
     }
 
-    pub(crate) fn received_end(&mut self, sent: Sent) -> i16 {
+    pub fn received_end(&mut self, sent: Sent) -> i16 {
         self.receive::<EndTxnRequest>(sent).error_code
     }
 
     /// Sends TxnOffsetCommit for one offset. The member is included from version 3 on.
-    pub(crate) fn stage_in(
+    pub fn stage_in(
         &mut self,
         version: i16,
         (id, producer): (&str, Pid),
@@ -113,7 +113,7 @@ impl Client {
         self.call(version, &request).topics[0].partitions[0].error_code
     }
 
-    pub(crate) fn produce_in(&mut self, version: i16, at: (&str, i32), txn: Option<&str>, batch: &Batch) -> Appended {
+    pub fn produce_in(&mut self, version: i16, at: (&str, i32), txn: Option<&str>, batch: &Batch) -> Appended {
         let answer = self.call(version, &produce_request(at.0, at.1, txn, batch.bytes()));
         let result = &answer.responses[0].partition_responses[0];
         assert_eq!(result.base_offset < 0, result.error_code != 0, "T-318");
@@ -126,7 +126,7 @@ impl Client {
     }
 
     /// Returns the id's state from DescribeTransactions, or the error code.
-    pub(crate) fn state_of(&mut self, id: &str) -> Result<String, i16> {
+    pub fn state_of(&mut self, id: &str) -> Result<String, i16> {
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![text(id).into()]);
         let answer = self.call(0, &request);
         let state = &answer.transaction_states[0];
@@ -134,14 +134,14 @@ impl Client {
     }
 
     /// Returns the producer id and epoch from DescribeTransactions.
-    pub(crate) fn who(&mut self, id: &str) -> Pid {
+    pub fn who(&mut self, id: &str) -> Pid {
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![text(id).into()]);
         let answer = self.call(0, &request);
         let state = &answer.transaction_states[0];
         Pid { id: state.producer_id.0, epoch: state.producer_epoch }
     }
 
-    pub(crate) fn join_request(id: &str, member: &Member) -> JoinGroupRequest {
+    pub fn join_request(id: &str, member: &Member) -> JoinGroupRequest {
         let protocol = JoinGroupRequestProtocol::default().with_name(text("range"));
         JoinGroupRequest::default()
             .with_group_id(text(id).into())
@@ -154,7 +154,7 @@ impl Client {
     }
 
     /// Joins a group as its only member. It uses version 3, which needs no member id, or 5 for a static member.
-    pub(crate) fn join_alone(&mut self, id: &str, instance: Option<&str>) -> Member {
+    pub fn join_alone(&mut self, id: &str, instance: Option<&str>) -> Member {
         let version = if instance.is_some() { 5 } else { 3 };
         let nobody = Member { instance: instance.map(str::to_owned), ..Member::default() };
         let answer = self.call(version, &Self::join_request(id, &nobody));
@@ -163,7 +163,7 @@ impl Client {
     }
 
     /// Sends SyncGroup as the group's only member.
-    pub(crate) fn sync_alone(&mut self, id: &str, member: &Member) {
+    pub fn sync_alone(&mut self, id: &str, member: &Member) {
         let own = SyncGroupRequestAssignment::default().with_member_id(text(&member.id));
         let request = SyncGroupRequest::default()
             .with_group_id(text(id).into())
@@ -174,7 +174,7 @@ impl Client {
         assert_eq!(self.call(3, &request).error_code, 0, "SyncGroup");
     }
 
-    pub(crate) fn heartbeat(&mut self, id: &str, member: &Member) -> i16 {
+    pub fn heartbeat(&mut self, id: &str, member: &Member) -> i16 {
         let request = HeartbeatRequest::default()
             .with_group_id(text(id).into())
             .with_generation_id(member.generation)

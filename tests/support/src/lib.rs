@@ -1,0 +1,10 @@
+//! What the integration tests, the simulator, the conformance programs and the benchmarks share.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::indexing_slicing, reason = "a test that finds less than it asked for has failed")]
+
+pub mod child;
+pub mod dice;
+#[cfg(feature = "librdkafka")]
+pub mod librdkafka;
+pub mod raw;
