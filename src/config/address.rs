@@ -4,13 +4,10 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
-
 use super::sources::Environment;
 
 /// An address of the form `host:port`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostPort {
     /// A name, or an address without brackets.
     pub host: String,
@@ -54,20 +51,6 @@ impl FromStr for HostPort {
         let (host, port) = split(text)?;
         let port = port.ok_or_else(|| format!("{text:?} names no port"))?;
         Ok(Self { host, port })
-    }
-}
-
-impl TryFrom<String> for HostPort {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl From<HostPort> for String {
-    fn from(address: HostPort) -> Self {
-        address.to_string()
     }
 }
 

@@ -1,22 +1,12 @@
-//! Settings of the web console.
+//! The web console's address and host names.
 
 use figment::value::Value;
-use serde::{Deserialize, Serialize};
 
-use super::{HostPort, Origin, Tls};
+use super::values::Values;
+use super::{HostPort, Origin};
 
 /// The value of `console.bind` that switches the console off.
 pub(super) const OFF: &str = "off";
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Console {
-    pub bind: ConsoleBind,
-    pub read_only: bool,
-    /// The accepted host names besides `localhost` and IP addresses.
-    pub hosts: Vec<String>,
-    /// Set if the console uses HTTPS.
-    pub tls: Option<Tls>,
-}
 
 /// The console's address, and what happens if its port is in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,41 +20,11 @@ pub enum ConsoleBind {
     Required(HostPort),
 }
 
-impl ConsoleBind {
-    /// Makes the address required if the user chose it.
-    pub(super) fn set_by(self, origin: Option<&Origin>) -> Self {
-        match (self, origin) {
-            (Self::IfFree(at), Some(Origin::File(_) | Origin::Env(_) | Origin::Flag(_))) => Self::Required(at),
-            (bind, _) => bind,
-        }
-    }
-}
-
-/// The unresolved `console.*` settings. Each value is validated before `resolve` runs.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct RawConsole {
-    bind: String,
-    read_only: Option<bool>,
-    hosts: Value,
-    pub(super) tls: bool,
-}
-
-impl Default for RawConsole {
-    fn default() -> Self {
-        Self { bind: "127.0.0.1:9645".to_owned(), read_only: None, hosts: Value::from(""), tls: false }
-    }
-}
-
-impl RawConsole {
-    pub(super) fn resolve(self) -> Console {
-        let bind = self.bind.parse::<HostPort>();
-        Console {
-            read_only: self.read_only.unwrap_or_else(|| !bind.as_ref().is_ok_and(HostPort::is_loopback)),
-            bind: bind.map_or(ConsoleBind::Off, ConsoleBind::IfFree),
-            hosts: hosts(&self.hosts).unwrap_or_default(),
-            tls: None,
-        }
+/// Makes the address required if the user chose it, and not the image.
+pub(super) fn require_chosen_port(bind: &mut ConsoleBind, values: &Values) {
+    let origin = values.entry("console.bind").map(|entry| &entry.origin);
+    if let (ConsoleBind::IfFree(at), Some(Origin::File(_) | Origin::Env(_) | Origin::Flag(_))) = (&*bind, origin) {
+        *bind = ConsoleBind::Required(at.clone());
     }
 }
 

@@ -1,12 +1,10 @@
 //! Parses `create_topics`, either as TOML tables or in the one-line form of older Kafka images.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use figment::value::{Dict, Value};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::check::plain;
+use super::accepts::plain;
 
 const POLICY: &str = "cleanup.policy";
 
@@ -20,31 +18,25 @@ pub struct DeclaredTopic {
     pub configs: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct DeclaredTopics(pub(super) Vec<DeclaredTopic>);
-
-impl DeclaredTopics {
-    /// Parses tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` items
-    /// separated by commas or newlines.
-    pub(super) fn read(value: &Value) -> Result<Self, String> {
-        let topics = match (value.as_str(), value.as_array()) {
-            (Some(text), _) => from_line(text)?,
-            (None, Some(tables)) => tables.iter().map(from_table).collect::<Result<_, _>>()?,
-            (None, None) => return Err("it is neither a list of tables nor text".to_owned()),
-        };
-        for (at, topic) in topics.iter().enumerate() {
-            if topics.iter().take(at).any(|earlier| earlier.name == topic.name) {
-                return Err(format!("it declares {:?} twice", topic.name));
-            }
+/// Parses tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` items
+/// separated by commas or newlines.
+pub(super) fn read(value: &Value) -> Result<Vec<DeclaredTopic>, String> {
+    let topics = match (value.as_str(), value.as_array()) {
+        (Some(text), _) => from_line(text)?,
+        (None, Some(tables)) => tables.iter().map(from_table).collect::<Result<_, _>>()?,
+        (None, None) => return Err("it is neither a list of tables nor text".to_owned()),
+    };
+    for (at, topic) in topics.iter().enumerate() {
+        if topics.iter().take(at).any(|earlier| earlier.name == topic.name) {
+            return Err(format!("it declares {:?} twice", topic.name));
         }
-        Ok(Self(topics))
     }
+    Ok(topics)
 }
 
-impl fmt::Display for DeclaredTopics {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>().join(","))
-    }
+/// Validates the topics and returns their names, for `oncelog config`.
+pub(super) fn show(value: &Value) -> Result<String, String> {
+    Ok(read(value)?.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>().join(","))
 }
 
 fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
@@ -120,17 +112,4 @@ fn one(item: &str) -> Result<DeclaredTopic, String> {
 fn partitions(name: &str, text: &str) -> Result<i32, String> {
     let count = text.parse().ok().filter(|count| *count > 0);
     count.ok_or_else(|| format!("{text:?} is not a valid partition count for {name:?}"))
-}
-
-impl Serialize for DeclaredTopics {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for DeclaredTopics {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let value = <Value as Deserialize>::deserialize(from)?;
-        Self::read(&value).map_err(serde::de::Error::custom)
-    }
 }

@@ -111,11 +111,7 @@ fn is_default(entry: &Entry) -> bool {
 
 /// Whether a source gives the complete list of listeners. An `ONCELOG_…` variable or a flag changes only one setting.
 fn is_list(origin: &Origin) -> bool {
-    match origin {
-        Origin::File(_) => true,
-        Origin::Env(name) => name.starts_with("KAFKA_"),
-        Origin::Default | Origin::Detected(_) | Origin::Share | Origin::Defaults(_) | Origin::Flag(_) => false,
-    }
+    matches!(origin, Origin::File(_)) || origin.is_kafka_variable()
 }
 
 /// Uses a volume mounted at one of Kafka's data paths, unless the user set `data_dir` or the default one has data.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::kafka_names::{ALIASES, SAME, Unit, is_ignored};
+use super::accepts::Accepts;
+use super::kafka_names::{ALIASES, Unit, is_ignored, properties};
 use super::kafka_security::{self, RequestedSecurity};
-use super::settings::{Accepts, find};
 use super::sources::{Origin, SourceEntries, entry, unquoted};
+use super::table::find;
 use super::{ConfigError, kafka_listeners};
 
 type Vars = BTreeMap<String, String>;
@@ -48,8 +49,8 @@ pub(super) fn add(
             }
         }
     }
-    for (property, key) in SAME {
-        if let Some(variable) = given.get(*property) {
+    for (property, key) in properties() {
+        if let Some(variable) = given.get(property) {
             take(variable, key, sources)?;
         }
     }
@@ -165,9 +166,9 @@ fn defer_error(
 }
 
 fn warn_ignored(given: &BTreeMap<String, Variable<'_>>, sources: &mut SourceEntries) {
+    let same = properties();
     let known = |property: &str| {
-        let same = SAME.iter().any(|(name, _)| *name == property);
-        same || ALIASES.iter().any(|(name, ..)| *name == property) || is_ignored(property)
+        same.contains_key(property) || ALIASES.iter().any(|(name, ..)| *name == property) || is_ignored(property)
     };
     let unknown = |(property, variable): (&String, &Variable<'_>)| {
         let plain = plain_name(variable.name);

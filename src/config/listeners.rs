@@ -1,11 +1,11 @@
 //! The listeners that Kafka clients connect to, and their advertised addresses.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::address::{Advertised, HostPort};
-use super::settings::RawConfig;
 use super::sources::{Entry, Environment, Origin};
+use super::values::Values;
 use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
 
 /// The listeners that are open, by name.
@@ -79,6 +79,10 @@ impl Listeners {
         self.0.iter()
     }
 
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&ListenerName, &mut Listener)> {
+        self.0.iter_mut()
+    }
+
     pub fn get(&self, name: &ListenerName) -> Option<&Listener> {
         self.0.get(name)
     }
@@ -115,8 +119,7 @@ pub(super) fn sounds_secure(name: &str) -> bool {
 pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
     let binds =
         || entries.iter().filter_map(|entry| Some((parts(&entry.key).filter(|(_, field)| *field == "bind")?.0, entry)));
-    let kafkas = |entry: &Entry| matches!(&entry.origin, Origin::Env(name) if name.starts_with("KAFKA_"));
-    let mapped = |name: &str| binds().any(|(other, entry)| other == name && kafkas(entry));
+    let mapped = |name: &str| binds().any(|(other, entry)| other == name && entry.origin.is_kafka_variable());
     let has_protocol = |name: &str| entries.iter().any(|entry| parts(&entry.key) == Some((name, "protocol")));
     match binds().find(|(name, _)| sounds_secure(name) && !mapped(name) && !has_protocol(name)) {
         None => Ok(()),
@@ -127,33 +130,28 @@ pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
 }
 
 /// Builds the listeners that have a bind address and resolves their advertised addresses.
-pub(super) fn resolve(
-    settings: &RawConfig,
-    winners: &BTreeMap<String, Entry>,
-    environment: &Environment,
-) -> Result<Listeners, ConfigError> {
+pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<Listeners, ConfigError> {
     let mut open = Listeners::default();
-    for (written, raw) in &settings.listeners {
+    let fields = || values.entries().filter_map(|entry| parts(&entry.key));
+    for written in fields().map(|(name, _)| name).collect::<BTreeSet<_>>() {
         let Some(name) = ListenerName::read(written) else {
             return Err(ConfigError(format!("listeners.{written} cannot be a name: write only a-z and 0-9")));
         };
         let key = format!("listeners.{written}.advertised");
-        let Some(bind) = &raw.bind else {
-            if let Some((_, field)) = winners.keys().filter_map(|key| parts(key)).find(|(other, _)| other == written) {
-                return Err(without_bind(&name, field));
-            }
-            continue;
+        let Some(bind) = values.get::<Option<HostPort>>(&format!("listeners.{written}.bind"))? else {
+            let field = fields().find(|(other, _)| *other == written).map_or("", |(_, field)| field);
+            return Err(without_bind(&name, field));
         };
-        let automatic = Advertised::automatic(bind, fallback(&name, environment));
-        let advertised = match &raw.advertised {
+        let automatic = Advertised::automatic(&bind, fallback(&name, environment));
+        let advertised = match &values.get::<Option<String>>(&key)? {
             Some(template) => automatic.or(template, environment).map_err(|why| {
-                let origin = winners.get(&key).map_or(Origin::Default, |entry| entry.origin.clone());
+                let origin = values.entry(&key).map_or(Origin::Default, |entry| entry.origin.clone());
                 let instead = "write a name clients can reach, such as broker.example.com:9092 or {hostname}";
                 ConfigError(format!("{key} is {template:?} ({origin}), but {why}: {instead}"))
             })?,
             None => automatic,
         };
-        open.0.insert(name, Listener { bind: bind.clone(), advertised, tls: None, mechanisms: Vec::new() });
+        open.0.insert(name, Listener { bind, advertised, tls: None, mechanisms: Vec::new() });
     }
     Ok(open)
 }

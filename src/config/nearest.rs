@@ -1,5 +1,7 @@
 //! Suggests corrections for misspelled names.
 
+use strsim::levenshtein;
+
 use super::settings::SETTINGS;
 
 /// The quantity that a name's unit suffix measures.
@@ -52,8 +54,8 @@ pub(super) fn setting(wrong: &str) -> Option<&'static str> {
     let keys = SETTINGS.iter().map(|setting| setting.key);
     let keys = keys.filter(|key| quantity.is_none() || measured(key).1 == quantity).collect::<Vec<_>>();
     let distance = |key: &str| {
-        let without_unit = edits(stem, measured(key).0);
-        if quantity.is_some() { without_unit } else { without_unit.min(edits(&wrong, key)) }
+        let without_unit = levenshtein(stem, measured(key).0);
+        if quantity.is_some() { without_unit } else { without_unit.min(levenshtein(&wrong, key)) }
     };
     // On a tie, the earlier row of `SETTINGS` wins.
     let nearest = keys.iter().map(|key| (distance(key), *key)).min_by_key(|(distance, _)| *distance);
@@ -81,27 +83,8 @@ pub(super) fn unit(wrong: &str, meant: &str) -> Option<&'static str> {
 
 /// Returns the built-in listener name that is one or two edits away from `wrong`.
 pub(super) fn listener(wrong: &str) -> Option<&'static str> {
-    let nearest = ["external", "internal"].into_iter().map(|name| (edits(wrong, name), name)).min();
+    let nearest = ["external", "internal"].into_iter().map(|name| (levenshtein(wrong, name), name)).min();
     nearest.filter(|(distance, _)| (1..=2).contains(distance)).map(|(_, name)| name)
-}
-
-/// Returns the Levenshtein distance.
-fn edits(a: &str, b: &str) -> usize {
-    let b = b.chars().collect::<Vec<_>>();
-    let mut row = (0..=b.len()).collect::<Vec<_>>();
-    for (done, character) in a.chars().enumerate() {
-        let mut diagonal = done;
-        let mut left = done + 1;
-        let mut next = vec![left];
-        for (other, above) in b.iter().zip(row.iter().skip(1)) {
-            let replaced = diagonal + usize::from(character != *other);
-            left = replaced.min(left + 1).min(above + 1);
-            diagonal = *above;
-            next.push(left);
-        }
-        row = next;
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -111,7 +94,7 @@ mod tests {
     #[test]
     fn distances() {
         for (a, b, want) in [("", "", 0), ("abc", "", 3), ("", "ab", 2), ("kitten", "sitting", 3), ("ab", "ba", 2)] {
-            assert_eq!(edits(a, b), want, "{a} {b}");
+            assert_eq!(levenshtein(a, b), want, "{a} {b}");
         }
     }
 

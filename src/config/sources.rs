@@ -11,7 +11,7 @@ use figment::value::{Dict, Value};
 use super::flags::Flags;
 use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
-use super::settings::{Accepts, find, variable};
+use super::table::{find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
 
 /// The process's environment. It is passed as an argument so that tests can supply their own.
@@ -56,6 +56,12 @@ pub enum Origin {
     Env(String),
     /// A command-line flag, as written.
     Flag(String),
+}
+
+impl Origin {
+    pub(super) fn is_kafka_variable(&self) -> bool {
+        matches!(self, Self::Env(name) if name.starts_with("KAFKA_"))
+    }
 }
 
 impl fmt::Display for Origin {
@@ -204,30 +210,9 @@ pub(super) fn of_kubernetes(rest: &str) -> bool {
     rest.starts_with("PORT") || rest.starts_with("SERVICE_") || rest.contains("_PORT") || rest.contains("_SERVICE_")
 }
 
-/// Parses the text of a variable or flag. Surrounding whitespace and quotes are ignored, as is the case of booleans.
+/// Makes an entry of the text of a variable or flag.
 pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, ConfigError> {
-    let word = unquoted(text);
-    let value = match find(key).map(|setting| setting.accepts) {
-        Some(Accepts::Number { .. } | Accepts::Age) => {
-            word.parse::<i64>().map_or_else(|_| Value::from(text), Value::from)
-        }
-        Some(Accepts::Switch) => word.to_lowercase().parse::<bool>().map_or_else(|_| Value::from(text), Value::from),
-        Some(Accepts::Ratio) => word.parse::<f64>().map_or_else(|_| Value::from(text), Value::from),
-        Some(Accepts::Words(_)) => Value::from(word.split(',').map(str::trim).collect::<Vec<_>>().join(",")),
-        Some(
-            Accepts::Choice(_)
-            | Accepts::Topics
-            | Accepts::Parsed(_)
-            | Accepts::Address
-            | Accepts::AddressOrOff
-            | Accepts::Hosts
-            | Accepts::Advertised
-            | Accepts::Directory
-            | Accepts::Level
-            | Accepts::Endpoint,
-        )
-        | None => Value::from(word),
-    };
+    let value = find(key).map_or_else(|| text.into(), |setting| setting.accepts.parse(text));
     known(Entry { key: key.to_owned(), value, origin })
 }
 

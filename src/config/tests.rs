@@ -2,8 +2,10 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use super::settings::{SETTINGS, variable};
+use super::accepts::Accepts;
+use super::settings::SETTINGS;
 use super::sources::of_kubernetes;
+use super::table::variable;
 use super::*;
 
 /// Loads with these variables (`NAME=value`), this file and these arguments.
@@ -38,29 +40,35 @@ fn an_empty_configuration_gives_the_builtin_defaults() {
     assert!(loaded.values.iter().all(|shown| shown.origin == Origin::Default));
     assert_eq!(loaded.config.data_dir, PathBuf::from("./data"));
     assert_eq!(loaded.config.admin.bind.to_string(), "127.0.0.1:9644");
-    let number = |shown: &EffectiveSetting| {
-        matches!(settings::find(&shown.key).unwrap().accepts, settings::Accepts::Number { .. })
-    };
+    let number = |shown: &EffectiveSetting| matches!(table::find(&shown.key).unwrap().accepts, Accepts::Number { .. });
     for shown in loaded.values.iter().filter(|shown| number(shown)) {
         assert!(shown.value.parse::<i64>().is_ok(), "{shown:?}");
     }
 }
 
 #[test]
-fn the_reference_lists_exactly_what_exists() {
-    let defaults = figment::value::Value::serialize(settings::RawConfig::default()).unwrap();
-    fn leaves(prefix: &str, value: &figment::value::Value, into: &mut Vec<String>) {
-        match value.as_dict() {
-            Some(dict) => dict.iter().for_each(|(name, value)| leaves(&format!("{prefix}.{name}"), value, into)),
-            None => into.push(prefix.trim_start_matches('.').to_owned()),
+fn every_field_holds_what_its_setting_accepts() {
+    for setting in SETTINGS {
+        let texts = match Some(setting.accepts) {
+            Some(Accepts::Number { min, max, .. }) => vec![min.to_string(), max.to_string()],
+            Some(Accepts::Choice(words)) => words.iter().map(ToString::to_string).collect(),
+            _ => Vec::new(),
+        };
+        for text in texts {
+            let entry = sources::entry(setting.key, &text, Origin::Flag("--set".to_owned())).unwrap();
+            assert_eq!(setting.accepts.check(&entry), Ok(text));
+            assert_eq!(Config::from_values(&values::Values::merge(vec![entry])).map(drop), Ok(()));
         }
     }
-    let mut exist = Vec::new();
-    leaves("", &defaults, &mut exist);
-    let mut listed = SETTINGS.iter().map(|setting| setting.key.to_owned()).collect::<Vec<_>>();
-    listed.sort();
-    exist.sort();
-    assert_eq!(listed, exist);
+}
+
+/// A default that stood in both places could differ from what DescribeConfigs reports.
+#[test]
+fn a_default_is_declared_once() {
+    for setting in SETTINGS {
+        let reported = setting.property.and_then(crate::engine::catalog::broker_default);
+        assert!(setting.default.is_none() || reported.is_none(), "{}", setting.key);
+    }
 }
 
 #[test]
@@ -136,7 +144,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &[],
         "[topics]\nretention_ms = 1.5",
         &[],
-        "topics.retention_ms is 1.5 (file oncelog.toml): write a whole number of milliseconds, 1 or more, or -1 for no limit",
+        "topics.retention_ms is 1.5 (file oncelog.toml): write a whole number of milliseconds, 0 or more, or -1 for no limit",
     ),
     (
         &[],
@@ -240,6 +248,8 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &[],
         "listeners.external uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests",
     ),
+    (&[], "transactions.version = 3", &[], "transactions.version is 3 (file oncelog.toml): write 1 or 2"),
+    (&[], "topics.offer_ids = 1", &[], "topics.offer_ids is 1 (file oncelog.toml): write auto, always or never"),
     (&["KAFKA_LISTENERS=9092"], "", &[], "KAFKA_LISTENERS holds \"9092\": write NAME://host:port"),
 ];
 
@@ -658,13 +668,9 @@ fn reference() -> String {
     let heads = "| Setting | Default | Description | Valid values | Environment variable | Kafka property |";
     let mut table = format!("{heads}\n|---|---|---|---|---|---|\n");
     for (setting, shown) in SETTINGS.iter().zip(defaults) {
-        let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (property, key));
-        let names = kafka_names::SAME
-            .iter()
-            .chain(kafka_security::PROPERTIES)
-            .map(|(property, key)| (property, key))
-            .chain(also);
-        let names = names.filter(|(_, key)| **key == setting.key).map(|(property, _)| match *property {
+        let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (*property, *key));
+        let names = kafka_names::properties().into_iter().chain(kafka_security::PROPERTIES.iter().copied()).chain(also);
+        let names = names.filter(|(_, key)| *key == setting.key).map(|(property, _)| match property {
             // Kafka has no such property, only its images have the variable.
             "create.topics" => code("KAFKA_CREATE_TOPICS"),
             property => code(property),
@@ -673,7 +679,7 @@ fn reference() -> String {
             code(setting.key),
             code(&shown.value),
             setting.description.to_owned(),
-            check::expected(setting.accepts),
+            setting.accepts.expected(),
             code(&variable(setting.key)),
             names.collect::<Vec<_>>().join(", "),
         ];

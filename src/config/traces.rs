@@ -1,23 +1,12 @@
-//! The tracing settings.
+//! The values of the tracing settings: a collector's URL and a ratio.
 
 use std::fmt;
 
 use figment::value::Value;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-/// Traces of requests and transactions, sent to an OpenTelemetry collector.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Tracing {
-    /// `None` disables tracing.
-    pub endpoint: Option<Endpoint>,
-    /// `None` leaves sampling to `OTEL_TRACES_SAMPLER`.
-    pub sample_ratio: Option<Ratio>,
-}
+use serde::{Serialize, Serializer};
 
 /// The collector's URL, including the path.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint(String);
 
 impl Endpoint {
@@ -49,13 +38,6 @@ impl fmt::Display for Endpoint {
     }
 }
 
-impl<'de> Deserialize<'de> for Endpoint {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(from)?;
-        Self::read(&text).ok_or_else(|| serde::de::Error::custom("not an address with a scheme"))
-    }
-}
-
 /// A ratio from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ratio {
@@ -63,8 +45,6 @@ pub struct Ratio {
 }
 
 impl Ratio {
-    pub(super) const HALF: Self = Self { millionths: 500_000 };
-
     /// Returns `None` below 0 or above 1.
     pub(super) fn of(share: f64) -> Option<Self> {
         let within = (0.0..=1.0).contains(&share);
@@ -89,12 +69,5 @@ impl Ratio {
 impl Serialize for Ratio {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_f64(self.share())
-    }
-}
-
-impl<'de> Deserialize<'de> for Ratio {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let share = f64::deserialize(from)?;
-        Self::of(share).ok_or_else(|| serde::de::Error::custom("not a ratio from 0 to 1"))
     }
 }

@@ -56,7 +56,7 @@ pub use topics::StableLag;
 pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
-use crate::config::{Config, Durability, ListenerName, MarkerSync};
+use crate::config::{Config, ListenerName};
 use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
@@ -285,15 +285,7 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
     let rustc = env!("ONCELOG_RUSTC");
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
     registrar.info("build_info", "Version, revision and compiler of the broker", &labels)?;
-    let durability = match config.durability {
-        Durability::Strict => "strict",
-        Durability::Relaxed => "relaxed",
-    };
-    let marker_sync = match config.marker_sync {
-        MarkerSync::Answer => "answer",
-        MarkerSync::Redo => "redo",
-    };
-    let labels = [("durability", durability), ("marker_sync", marker_sync)];
+    let labels = [("durability", config.durability.as_str()), ("marker_sync", config.marker_sync.as_str())];
     registrar.info("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
 }
 

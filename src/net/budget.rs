@@ -35,8 +35,8 @@ pub(super) struct BudgetPermit(#[expect(dead_code, reason = "held for its drop")
 
 impl RequestBudget {
     pub fn new(limits: &NetLimits) -> Self {
-        let short = (limits.in_flight_bytes / 4).max(SHORT_FRAME_BYTES);
-        let long = limits.in_flight_bytes.saturating_sub(short).max(SHORT_FRAME_BYTES);
+        let short = (limits.config.request_memory_bytes / 4).max(SHORT_FRAME_BYTES);
+        let long = limits.config.request_memory_bytes.saturating_sub(short).max(SHORT_FRAME_BYTES);
         Self {
             short: BytePool::of(short),
             long: BytePool::of(long),

@@ -71,7 +71,7 @@ where
             biased;
             reason = &mut writing => Break(reason),
             reason = &mut reading => Continue(reason),
-            () = activity.idle(net.limits.idle_timeout) => Break(CloseReason::Idle(net.limits.idle_timeout)),
+            () = activity.idle(net.limits.idle_timeout()) => Break(CloseReason::Idle(net.limits.idle_timeout())),
         }
     };
     let reason = match repolled(pin!(both)).await {

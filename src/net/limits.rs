@@ -1,27 +1,18 @@
 //! The limits and timeouts of listeners and connections.
 
+use crate::config::{Config, Net};
 use crate::wire::frame::FrameLimits;
 use std::time::Duration;
 
 #[derive(Debug, Clone)]
 pub struct NetLimits {
     pub frame: FrameLimits,
-    /// The limit on admitted connections over all listeners. Further connections wait (V-142).
-    pub max_connections: usize,
-    /// The limit on connections from one address. Further connections are closed. 0 means no limit.
-    pub max_connections_per_ip: usize,
-    /// The maximum length of a frame before authentication.
-    pub unauthenticated_bytes: usize,
-    /// Time for the TLS handshake and the SASL exchange together (V-147).
-    pub authentication_timeout: Duration,
+    /// The `net.*` settings. Connections beyond `max_connections` wait, and those beyond the limit of their address are closed.
+    pub config: Net,
     /// The maximum number of requests in flight on one connection.
     pub max_ahead: u32,
-    /// The budget for request frames over all listeners. Sockets are not read while it is full.
-    pub in_flight_bytes: usize,
     /// The budget for the memory that decoding allocates.
     pub decoded_bytes: usize,
-    /// A connection without traffic for this long is closed, even if a request is waiting (V-141).
-    pub idle_timeout: Duration,
     /// A frame must arrive within this time plus one second per MiB, because it holds memory of the budget meanwhile.
     pub frame_timeout: Duration,
     /// A client must read a thirtieth of its response in this time, or its connection is closed. This applies only
@@ -35,28 +26,39 @@ pub struct NetLimits {
 
 impl Default for NetLimits {
     fn default() -> Self {
+        Self::new(&Config::builtin())
+    }
+}
+
+impl NetLimits {
+    pub fn new(config: &Config) -> Self {
+        let mut frame = FrameLimits { max_bytes: config.net.max_request_bytes, ..FrameLimits::default() };
+        frame.plain_max_bytes = frame.plain_max_bytes.min(frame.max_bytes);
         Self {
-            frame: FrameLimits::default(),
-            max_connections: 10_000,
-            max_connections_per_ip: 0,
-            unauthenticated_bytes: 512 << 10,
-            authentication_timeout: Duration::from_secs(10),
+            frame,
+            config: config.net.clone(),
             max_ahead: 16,
-            in_flight_bytes: 256 << 20,
-            decoded_bytes: 128 << 20,
-            idle_timeout: Duration::from_secs(600),
+            decoded_bytes: config.memory.decoding_bytes,
             frame_timeout: Duration::from_secs(30),
             stall: Duration::from_secs(10),
             linger: Duration::from_millis(500),
             drain: Duration::from_secs(3),
         }
     }
-}
 
-impl NetLimits {
+    /// The time for the TLS handshake and the SASL exchange together (V-147).
+    pub(super) fn authentication_timeout(&self) -> Duration {
+        Duration::from_millis(self.config.authentication_timeout_ms.unsigned_abs())
+    }
+
+    /// A connection without traffic for this long is closed, even if a request is waiting (V-141).
+    pub(super) fn idle_timeout(&self) -> Duration {
+        Duration::from_millis(self.config.idle_timeout_ms.unsigned_abs())
+    }
+
     /// How many connections may be authenticating at one time.
     pub(super) fn max_unauthenticated(&self) -> usize {
-        (self.max_connections / 16).clamp(64, 1024)
+        (self.config.max_connections / 16).clamp(64, 1024)
     }
 
     /// How long a frame of this length may take to arrive.

@@ -42,7 +42,7 @@ impl Network {
             service,
             observer,
             budget: RequestBudget::new(&limits),
-            connection_permits: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
+            connection_permits: Arc::new(Semaphore::new(limits.config.max_connections.min(Semaphore::MAX_PERMITS))),
             addresses: Arc::default(),
             login_slots: LoginSlots::new(limits.max_unauthenticated()),
             limits,
@@ -67,7 +67,7 @@ impl Network {
     /// Waits for one of the `net.max_connections` permits. The semaphore is never closed.
     pub(super) async fn connection_permit(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
         if self.connection_permits.available_permits() == 0 {
-            self.log.full(listener.as_str(), self.limits.max_connections);
+            self.log.full(listener.as_str(), self.limits.config.max_connections);
         }
         Arc::clone(&self.connection_permits).acquire_owned().await.ok()
     }
@@ -183,7 +183,7 @@ async fn accept(
 ) -> io::Result<AcceptedConnection> {
     loop {
         let (stream, address) = listener.accept().await?;
-        let (peer, limit) = (net.peer(&stream, address, name), net.limits.max_connections_per_ip);
+        let (peer, limit) = (net.peer(&stream, address, name), net.limits.config.max_connections_per_ip);
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);
             net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());

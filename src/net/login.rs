@@ -105,7 +105,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     }
 
     const fn check_length(&self, length: usize) -> Result<usize, ConnectionDenial> {
-        if length > self.net.limits.unauthenticated_bytes {
+        if length > self.net.limits.config.max_unauthenticated_bytes {
             Err(ConnectionDenial::LongFrame(length))
         } else {
             Ok(length)

@@ -103,7 +103,7 @@ impl PendingConnection<'_> {
     }
 
     async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, CloseReason> {
-        let limit = self.net.limits.authentication_timeout;
+        let limit = self.net.limits.authentication_timeout();
         tokio::select! {
             biased;
             done = step => Ok(done),

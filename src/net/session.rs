@@ -83,7 +83,7 @@ impl<'a> SaslSession<'a> {
 
     /// Checks that the session's state allows this request. Every request on a SASL listener is checked here.
     pub(super) fn admit(&self, api: Api, length: usize) -> Result<(), ConnectionDenial> {
-        if Self::handles(api) && length > self.net.limits.unauthenticated_bytes {
+        if Self::handles(api) && length > self.net.limits.config.max_unauthenticated_bytes {
             return Err(ConnectionDenial::LongFrame(length));
         }
         let is_live = |current: &SessionIdentity| current.expires.is_none_or(|end| Instant::now() < end);

@@ -1,6 +1,6 @@
 use super::{CloseReason, NetLimits, Network, NoopObserver, Observer, Security, serve};
 use crate::api::service::{Incoming, Peer, Reply, ReplyFuture, Service};
-use crate::config::ListenerName;
+use crate::config::{Config, ListenerName, Net};
 use crate::engine::access::Principal;
 use crate::wire::Api;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -347,7 +347,7 @@ async fn acks_0_gets_no_response() {
 #[tokio::test]
 async fn a_full_budget_stops_reading() {
     let limits = NetLimits {
-        in_flight_bytes: 4 << 20,
+        config: Net { request_memory_bytes: 4 << 20, ..Config::builtin().net },
         frame: crate::wire::frame::FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 },
         ..NetLimits::default()
     };
@@ -419,7 +419,11 @@ async fn stopping_drains() {
 
 #[tokio::test]
 async fn connections_are_limited() {
-    let mut broker = Broker::start(NetLimits { max_connections: 1, ..NetLimits::default() }).await;
+    let mut broker = Broker::start(NetLimits {
+        config: Net { max_connections: 1, ..Config::builtin().net },
+        ..NetLimits::default()
+    })
+    .await;
     let mut first = broker.connect().await;
     first.write_all(&alone(1)).await.unwrap();
     broker.expect_started([1]).await;

@@ -145,7 +145,7 @@ impl PartitionRecovery<'_> {
     fn durable_ends(&self) -> BTreeMap<PartitionId, Offset> {
         let mut ends: BTreeMap<PartitionId, Offset> = BTreeMap::new();
         // With relaxed durability a commit does not wait for the disk, so it proves nothing.
-        let proved = self.settings.durability == Durability::Strict;
+        let proved = self.settings.config.durability == Durability::Strict;
         let commits =
             self.coordinator.pending_decisions().filter(|(_, pending)| proved && pending.outcome == Outcome::Commit);
         for (part, pending) in commits.flat_map(|(_, pending)| pending.parts.iter()) {
@@ -229,7 +229,7 @@ impl PartitionRecovery<'_> {
                 Reconciled::Known | Reconciled::Reopened => continue,
                 Reconciled::Orphan { marker } => marker,
             };
-            self.settings.events.emit(&Event::Orphan { producer, part, durability: self.settings.durability });
+            self.settings.events.emit(&Event::Orphan { producer, part, durability: self.settings.config.durability });
             let (number, request) = orphan_marker(marker, self.settings.incarnation);
             recovered.write_marker(number, part, request, self.now, partitions)?;
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock::Clock;
+use crate::config::Storage;
 use crate::engine::{Offset, PartitionId};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
@@ -32,15 +33,8 @@ const CHECKPOINT_INTERVAL_MS: i64 = 60_000;
 const ATTEMPTS: u32 = 100;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-#[derive(Debug, Clone, Copy)]
-pub struct ScrubSettings {
-    /// The time from the start of one pass to the start of the next. 0 turns the scrub off.
-    pub interval_ms: i64,
-    pub bytes_per_second: u64,
-}
-
 pub struct Scrubber {
-    settings: ScrubSettings,
+    settings: Storage,
     disk: Arc<dyn Disk>,
     router: Arc<Router>,
     clock: Clock,
@@ -58,14 +52,14 @@ enum Reach {
 }
 
 impl Scrubber {
-    pub fn new(settings: ScrubSettings, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
+    pub fn new(settings: Storage, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
         let (clock, checkpoint) = (sleeper.clock(), ScrubCheckpoint::default());
         Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, checkpoint }
     }
 
     /// Runs until it receives `Stop`.
     pub fn run(mut self) {
-        if self.settings.interval_ms == 0 {
+        if self.settings.scrub_interval_ms == 0 {
             return;
         }
         lower_priority("the scrub");
@@ -78,7 +72,7 @@ impl Scrubber {
     }
 
     fn run_passes(&mut self) -> Result<std::convert::Infallible, Stopped> {
-        let interval_ms = self.settings.interval_ms;
+        let interval_ms = self.settings.scrub_interval_ms;
         let first_mono_ms = self.stored_mono_ms.saturating_add(START_DELAY_MS.min(interval_ms));
         for (part, offset) in self.checkpoint.damaged.clone() {
             self.scrub_partition(part, offset, Reach::OneSegment)?;
@@ -200,7 +194,7 @@ impl Scrubber {
                     self.store();
                 }
             }
-            self.sleeper.pause(Some(pause_after(bytes, self.settings.bytes_per_second)))?;
+            self.sleeper.pause(Some(pause_after(bytes, self.settings.scrub_bytes_per_second)))?;
             if reach == Reach::OneSegment && *from > before {
                 return Ok(Ok(()));
             }

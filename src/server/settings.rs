@@ -1,42 +1,27 @@
-//! Maps the configuration to the settings of each component.
+//! Builds what partitions need from the configuration, and the values of `engine` and `store`, which cannot read it.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::config::{Config, Storage};
-use crate::engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
+use crate::engine::PartitionId;
+use crate::engine::catalog::{Case, Catalog, Defaults, Replication, Topic};
 use crate::engine::coordinator::CoordinatorLimits;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::jittered_segment_ms;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
-use crate::engine::{PartitionId, group};
-use crate::net::NetLimits;
-use crate::runtime::compaction::cleaner::CleanerSettings;
-use crate::runtime::coordinator::CoordinatorSettings;
 use crate::runtime::events::Events;
 use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::messages::{CatalogUpdate, PartitionConfig};
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::runtime::partitions::Partitions;
-use crate::runtime::scrubber::ScrubSettings;
 use crate::store::disk::Disk;
 use crate::store::space::{Space, SpaceLimits};
 use crate::store::this_boot::ThisBoot;
 
 pub(super) const NODE_ID: i32 = 1;
-
-/// Returns the broker's settings under Kafka's names. Only explicit settings are reported as set, because tools copy
-/// those.
-pub(super) fn broker_levels(config: &Config) -> BrokerLevels {
-    let set = config.properties().into_iter().filter(|property| property.set);
-    let mut configured: BTreeMap<_, _> = set.map(|property| (property.name.to_owned(), property.value)).collect();
-    configured.insert("log.dirs".to_owned(), config.data_dir.display().to_string());
-    BrokerLevels { configured, ..BrokerLevels::default() }
-}
 
 pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {
@@ -44,7 +29,7 @@ pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
         node_id: NODE_ID,
         replication: Replication::Refuse,
         case,
-        levels: broker_levels(config),
+        levels: config.broker_levels(),
     }
 }
 
@@ -67,33 +52,6 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
     }
 }
 
-pub(super) fn coordinator_settings(config: &Config, incarnation: i32, defaults: &Defaults) -> CoordinatorSettings {
-    let ms = |ms: i64| i32::try_from(ms).unwrap_or(i32::MAX);
-    CoordinatorSettings {
-        incarnation,
-        max_timeout_ms: ms(config.transactions.max_timeout_ms),
-        protocol: config.transactions.protocol(),
-        id_expiration_ms: config.transactions.id_expiration_ms,
-        offsets_retention_ms: i64::from(config.groups.offsets_retention_minutes).saturating_mul(60_000),
-        upkeep_ms: config.groups.offsets_retention_check_interval_ms,
-        groups: group::GroupConfig {
-            min_session_timeout_ms: ms(config.groups.min_session_timeout_ms),
-            max_session_timeout_ms: ms(config.groups.max_session_timeout_ms),
-            initial_rebalance_delay_ms: ms(config.groups.initial_rebalance_delay_ms),
-            consumer_session_timeout_ms: ms(config.groups.consumer_session_timeout_ms),
-            consumer_heartbeat_interval_ms: consumer_heartbeat_interval_ms(config),
-            max_size: usize::try_from(config.groups.max_size).unwrap_or(usize::MAX),
-        },
-        topics: defaults.clone(),
-    }
-}
-
-/// A session lasts at least three intervals, so that one late heartbeat does not end it.
-fn consumer_heartbeat_interval_ms(config: &Config) -> i32 {
-    let longest_ms = (config.groups.consumer_session_timeout_ms / 3).max(1);
-    i32::try_from(config.groups.consumer_heartbeat_interval_ms.min(longest_ms)).unwrap_or(i32::MAX)
-}
-
 pub(super) fn partition_settings(
     config: &Config,
     starts: &Incarnations,
@@ -105,10 +63,7 @@ pub(super) fn partition_settings(
     PartitionSettings {
         incarnation: starts.current(),
         starts: starts.clone(),
-        durability: config.durability,
-        producer_expiration_ms: config.producers.id_expiration_ms,
-        max_producer_ids: config.producers.max_ids,
-        checks_ownership: config.acl.enabled,
+        config: Arc::new(config.clone()),
         checkpoint_bytes: CHECKPOINT_BYTES,
         unverified: Arc::default(),
         commits: Arc::new(commits),
@@ -117,41 +72,6 @@ pub(super) fn partition_settings(
         backups: Arc::default(),
         this_boot,
     }
-}
-
-pub(super) fn cleaner_settings(config: &Config) -> CleanerSettings {
-    CleanerSettings {
-        levels: broker_levels(config),
-        interval_ms: config.topics.compaction_check_interval_ms,
-        map_bytes: config.memory.compaction_bytes,
-        bytes_per_second: config.topics.compaction_bytes_per_second.unsigned_abs(),
-        busy_percent: config.topics.compaction_busy_percent,
-    }
-}
-
-pub(super) fn scrub_settings(config: &Config) -> ScrubSettings {
-    let storage = &config.storage;
-    ScrubSettings {
-        interval_ms: storage.scrub_interval_ms,
-        bytes_per_second: storage.scrub_bytes_per_second.unsigned_abs(),
-    }
-}
-
-pub(super) fn net_limits(config: &Config) -> NetLimits {
-    let net = &config.net;
-    let mut limits = NetLimits {
-        max_connections: net.max_connections,
-        max_connections_per_ip: net.max_connections_per_ip,
-        unauthenticated_bytes: net.max_unauthenticated_bytes,
-        authentication_timeout: Duration::from_millis(net.authentication_timeout_ms.unsigned_abs()),
-        in_flight_bytes: net.request_memory_bytes,
-        decoded_bytes: config.memory.decoding_bytes,
-        idle_timeout: Duration::from_millis(u64::try_from(net.idle_timeout_ms).unwrap_or(u64::MAX)),
-        ..NetLimits::default()
-    };
-    limits.frame.max_bytes = net.max_request_bytes;
-    limits.frame.plain_max_bytes = limits.frame.plain_max_bytes.min(net.max_request_bytes);
-    limits
 }
 
 /// Derives the location and settings of a partition from its row, its topic and the broker's defaults.

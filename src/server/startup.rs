@@ -30,10 +30,7 @@ use tracing::Span;
 
 use super::http_ports::{ConsolePort, HttpTls};
 use super::listener_security::Keys;
-use super::settings::{
-    NODE_ID, PartitionSources, broker_levels, cleaner_settings, coordinator_limits, coordinator_settings, defaults,
-    net_limits, partition_settings, scrub_settings, space_limits,
-};
+use super::settings::{NODE_ID, PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
 use super::shutdown::stop_threads;
 use super::sockets::BoundSockets;
 use super::wrong_listener::WrongListener;
@@ -48,7 +45,7 @@ use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
 use crate::metrics::Metrics;
-use crate::net::Network;
+use crate::net::{NetLimits, Network};
 use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::inbox::Inbox;
@@ -269,7 +266,7 @@ fn recover(
     let events = Events::new(Arc::clone(&metrics)).with_tracer(tracer).with_history(history);
     let defaults = defaults(config, case_of(&*disk)?);
     defaults.levels.check().map_err(StartError)?;
-    let settings = coordinator_settings(config, boot.starts.current(), &defaults);
+    let settings = CoordinatorSettings::new(config, boot.starts.current(), defaults.clone());
 
     // 4. Replay the journal.
     let failed = |error: &StoreError| this_boot::forget_after(&*disk, error);
@@ -416,7 +413,7 @@ fn spawn_threads(
     };
     let (sweeps, messages) = channel();
     let sweeper = {
-        let (clock, router, levels) = (clock.clone(), Arc::clone(router), broker_levels(config));
+        let (clock, router, levels) = (clock.clone(), Arc::clone(router), config.broker_levels());
         let interval_ms = config.topics.retention_check_interval_ms;
         thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
     };
@@ -443,10 +440,10 @@ impl Threads {
             (sender, Sleeper::new(clock.clone(), messages))
         };
         let ((sender, waits), began_mono_ms) = (sleeper(), clock.now().mono_ms);
-        let cleaner = Cleaner::new(cleaner_settings(config), Arc::clone(&self.router), waits);
+        let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
         let (sender, waits) = sleeper();
-        let scrubber = Scrubber::new(scrub_settings(config), disk, Arc::clone(&self.router), waits);
+        let scrubber = Scrubber::new(config.storage.clone(), disk, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
         Ok(())
     }
@@ -486,7 +483,7 @@ fn network(
     let ctx = Ctx { broker: Arc::clone(broker), config: Arc::clone(config), advertised };
     let observer = Arc::new(ops::ConnectionObserver::new(Arc::clone(broker), WrongListener::new(config, bound)));
     let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
-    Network::new(Arc::new(handlers), observer, net_limits(config))
+    Network::new(Arc::new(handlers), observer, NetLimits::new(config))
 }
 
 /// Returns the span for a stage of startup, if tracing is enabled.

@@ -1,5 +1,5 @@
-use crate::config::kafka_names::{ALIASES, SAME};
-use crate::config::settings::find;
+use crate::config::kafka_names::{ALIASES, properties};
+use crate::config::table::find;
 use crate::config::tests::{env, load, shown};
 
 /// Variables, a setting, its value.
@@ -169,11 +169,9 @@ fn common_irrelevant_variables_cause_no_warning() {
 
 #[test]
 fn names_lead_to_settings() {
-    let same = SAME.iter().map(|(property, key)| (property, key));
-    for (property, key) in same.chain(ALIASES.iter().map(|(property, key, _)| (property, key))) {
+    for (property, key) in properties().into_iter().chain(ALIASES.iter().map(|(property, key, _)| (*property, *key))) {
         assert!(find(key).is_some(), "{property} {key}");
     }
-    assert!(SAME.is_sorted_by(|a, b| a.0 < b.0));
     let file = "[topics]\nretention_ms = 5";
     let loaded =
         load(&["KAFKA_LOG_RETENTION_HOURS=1", "ONCELOG_TOPICS__SEGMENT_MS=3", "KAFKA_LOG_ROLL_MS=2"], file, &[]);

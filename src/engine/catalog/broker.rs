@@ -69,6 +69,14 @@ pub(super) fn all_fallbacks() -> impl Iterator<Item = (&'static ConfigKey, &'sta
     KEYS.iter().flat_map(|key| key.fallback.iter().map(move |fallback| (key, fallback)))
 }
 
+/// Returns the default of a broker config. oncelog's settings take theirs from here, so that each is written once.
+pub fn broker_default(name: &str) -> Option<Cow<'static, str>> {
+    match all_fallbacks().find(|(_, fallback)| fallback.name == name) {
+        Some((key, fallback)) => fallback.default_text(key),
+        None => BROKER_KEYS.iter().find(|key| key.name == name)?.default.map(Cow::Borrowed),
+    }
+}
+
 impl Fallback {
     /// Parses the broker's value as a value of the topic config, converting hours and minutes to milliseconds.
     pub(super) fn parse(&self, key: &ConfigKey, text: &str) -> Result<Parsed, String> {

@@ -25,7 +25,7 @@ use crate::engine::shared_map::SharedMap;
 use crate::engine::{PartitionId, Refusal, TopicId, TopicName};
 
 pub use alter::{AlterOp, Alteration};
-pub use broker::{BrokerLevels, Defaults, Replication};
+pub use broker::{BrokerLevels, Defaults, Replication, broker_default};
 pub use change::{Change, ChangeConfigs};
 pub use create::{AutoCreate, CreateTopic, Creator, MAX_NEW_PARTITIONS, MetadataLookup, TopicPlan};
 pub use declare::{DeclarationPlan, Difference};

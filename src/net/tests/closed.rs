@@ -28,7 +28,11 @@ fn unacked(id: i32, records: usize) -> Vec<u8> {
 /// Has `frames` wait, closes the sending side if `closes`, and then ends the wait.
 async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStream) {
     // The pool for short frames holds four of them.
-    let limits = NetLimits { in_flight_bytes: 1 << 20, linger: Duration::from_secs(50), ..NetLimits::default() };
+    let limits = NetLimits {
+        config: Net { request_memory_bytes: 1 << 20, ..Config::builtin().net },
+        linger: Duration::from_secs(50),
+        ..NetLimits::default()
+    };
     let mut broker = Broker::start(limits).await;
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_send_buffer_size(1 << 20).unwrap();
@@ -116,7 +120,11 @@ async fn only_a_produce_without_acks_and_transaction_outlives_its_connection() {
 
 #[tokio::test]
 async fn a_request_that_waited_for_its_connection_to_be_admitted_is_dropped_too() {
-    let mut broker = Broker::start(NetLimits { max_connections: 1, ..NetLimits::default() }).await;
+    let mut broker = Broker::start(NetLimits {
+        config: Net { max_connections: 1, ..Config::builtin().net },
+        ..NetLimits::default()
+    })
+    .await;
     let (mut first, mut second) = (broker.connect().await, broker.connect().await);
     second.write_all(&produce(2, 10)).await.unwrap();
     second.shutdown().await.unwrap();

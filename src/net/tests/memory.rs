@@ -7,7 +7,12 @@ use crate::wire::frame::FrameLimits;
 #[tokio::test]
 async fn a_long_frame_passes_alone() {
     let frame = FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 };
-    let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
+    let mut broker = Broker::start(NetLimits {
+        config: Net { request_memory_bytes: 1 << 20, ..Config::builtin().net },
+        frame,
+        ..NetLimits::default()
+    })
+    .await;
     let free = broker.net.budget().free_bytes();
     let (mut first, mut second, mut third) = (broker.connect().await, broker.connect().await, broker.connect().await);
     first.write_all(&produce(1, 100_000)).await.unwrap();
@@ -37,7 +42,12 @@ async fn a_long_frame_passes_alone() {
 #[tokio::test]
 async fn a_produce_that_is_too_long_is_answered() {
     let frame = FrameLimits { max_bytes: 1 << 20, plain_max_bytes: 1 << 20 };
-    let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
+    let mut broker = Broker::start(NetLimits {
+        config: Net { request_memory_bytes: 1 << 20, ..Config::builtin().net },
+        frame,
+        ..NetLimits::default()
+    })
+    .await;
     let mut client = broker.connect().await;
     client.write_all(&[produce(1, 3 << 20), produce(2, 10)].concat()).await.unwrap();
     let (id, body) = read_response(&mut client).await.unwrap();

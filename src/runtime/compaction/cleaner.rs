@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::{Job, JobStep};
 use crate::clock::Clock;
+use crate::config::Config;
 use crate::engine::catalog::BrokerLevels;
 use crate::engine::compaction::{Compaction, Need};
 use crate::engine::{PartitionId, TopicId};
@@ -32,19 +33,9 @@ const PATIENCE: Duration = Duration::from_millis(50);
 const FIRST_RETRY_MS: i64 = 15_000;
 const MAX_RETRY_MS: i64 = 3_600_000;
 
-#[derive(Debug, Clone)]
-pub struct CleanerSettings {
-    pub levels: BrokerLevels,
-    pub interval_ms: i64,
-    pub map_bytes: usize,
-    /// The limit on reading. 0 means none.
-    pub bytes_per_second: u64,
-    /// The share of the time that it works while transactions are open.
-    pub busy_percent: u32,
-}
-
 pub struct Cleaner {
-    settings: CleanerSettings,
+    config: Config,
+    levels: BrokerLevels,
     clock: Clock,
     router: Arc<Router>,
     sleeper: Sleeper,
@@ -68,14 +59,21 @@ struct Candidate {
 }
 
 impl Cleaner {
-    pub fn new(settings: CleanerSettings, router: Arc<Router>, sleeper: Sleeper) -> Self {
-        Self { settings, clock: sleeper.clock(), router, sleeper, failed: BTreeMap::new() }
+    pub fn new(config: &Config, router: Arc<Router>, sleeper: Sleeper) -> Self {
+        Self {
+            config: config.clone(),
+            levels: config.broker_levels(),
+            clock: sleeper.clock(),
+            router,
+            sleeper,
+            failed: BTreeMap::new(),
+        }
     }
 
     /// Runs until it receives `Stop`. The first sweep is one interval after `began_mono_ms`.
     pub fn run(mut self, began_mono_ms: i64) {
         lower_priority("compaction");
-        let mut due_mono_ms = began_mono_ms.saturating_add(self.settings.interval_ms);
+        let mut due_mono_ms = began_mono_ms.saturating_add(self.config.topics.compaction_check_interval_ms);
         // Segments are sealed at most once in an interval. A log that gets records with old timestamps is always
         // overdue, and would otherwise be read again without a pause.
         let mut roll_mono_ms = due_mono_ms;
@@ -83,7 +81,7 @@ impl Cleaner {
             let now_ms = self.clock.now().mono_ms;
             let may_roll = now_ms >= roll_mono_ms;
             if may_roll {
-                roll_mono_ms = now_ms.saturating_add(self.settings.interval_ms);
+                roll_mono_ms = now_ms.saturating_add(self.config.topics.compaction_check_interval_ms);
             }
             match self.sweep(may_roll) {
                 Ok(true) => {}
@@ -117,7 +115,7 @@ impl Cleaner {
         let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
         let failed_before = std::mem::take(&mut self.failed);
         for topic in catalog.iter() {
-            let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.settings.levels)) else { continue };
+            let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.levels)) else { continue };
             for (index, part) in topic.parts.iter().copied().enumerate() {
                 let retry = failed_before.get(&part).copied();
                 self.failed.extend(retry.map(|retry| (part, retry)));
@@ -161,7 +159,7 @@ impl Cleaner {
     fn compact(&self, candidate: &Candidate) -> Result<Result<bool, StoreError>, Stopped> {
         let (router, part, began) = (&self.router, candidate.part, self.clock.exact());
         let limits = PassLimits {
-            map_bytes: self.settings.map_bytes,
+            map_bytes: self.config.memory.compaction_bytes,
             seed: RandomState::new().hash_one(part.0),
             step_bytes: STEP_BYTES,
             low_free_bytes: router.partitions.space().thresholds().low,
@@ -193,7 +191,10 @@ impl Cleaner {
                 Ok(JobStep::Abandoned) => return Ok(Ok(false)),
                 Err(error) => return Ok(Err(error)),
             }
-            let earned_ms = read_bytes.saturating_mul(1_000).checked_div(self.settings.bytes_per_second).unwrap_or(0);
+            let earned_ms = read_bytes
+                .saturating_mul(1_000)
+                .checked_div(self.config.topics.compaction_bytes_per_second)
+                .unwrap_or(0);
             self.sleeper.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
         }
         router.metrics().compaction_finished();
@@ -209,14 +210,14 @@ impl Cleaner {
         if partitions.commits().transactions() == 0 || partitions.space().level() == SpaceLevel::Low {
             return Ok(());
         }
-        self.sleeper.pause(Some(rest_after(worked, self.settings.busy_percent)))
+        self.sleeper.pause(Some(rest_after(worked, self.config.topics.compaction_busy_percent)))
     }
 
     /// Whether the partition still has the settings and the files that the job began with.
     fn is_current(&self, candidate: &Candidate, job: &Job) -> bool {
         let catalog = self.router.catalog();
         let topic = catalog.topic_by_id(candidate.topic);
-        let settings = topic.and_then(|topic| Compaction::of(&topic.settings.in_effect(&self.settings.levels)));
+        let settings = topic.and_then(|topic| Compaction::of(&topic.settings.in_effect(&self.levels)));
         let Some(slot) = self.router.partitions.slot(candidate.part) else { return false };
         settings == Some(candidate.settings) && !slot.shared.reader().is_some_and(|reader| job.is_stale(&reader))
     }

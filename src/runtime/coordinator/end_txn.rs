@@ -108,7 +108,11 @@ impl Coordinator {
 
     /// Returns an abort that the producer did not request. Only after a timeout can it continue (T-607e).
     pub(super) fn abort_for(&self, cause: EndCause) -> Resolution {
-        let protocol = if cause == EndCause::Timeout { self.settings.protocol } else { TxnProtocol::Classic };
+        let protocol = if cause == EndCause::Timeout {
+            self.settings.config.transactions.protocol()
+        } else {
+            TxnProtocol::Classic
+        };
         Resolution { outcome: Outcome::Abort, cause, protocol }
     }
 

@@ -27,11 +27,12 @@ mod share;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::config::Config;
 use crate::engine::catalog::Defaults;
 use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
-use crate::engine::partition::{MarkerRequest, TxnProtocol};
+use crate::engine::partition::MarkerRequest;
 use crate::engine::txn::TxnClaim;
 use crate::engine::txn::end::{EndCause, Resolution};
 use crate::engine::txn::init::InitRequest;
@@ -55,18 +56,15 @@ const REMOVE_DELAY_MS: i64 = 1_000;
 pub struct CoordinatorSettings {
     /// The number of this startup. Markers carry it as the coordinator epoch.
     pub incarnation: i32,
-    /// The longest transaction timeout that a producer may request.
-    pub max_timeout_ms: i32,
-    /// The newest protocol that is offered. With `EpochPerTransaction`, a producer can continue after a timeout.
-    pub protocol: TxnProtocol,
-    /// How long an idle transactional id is kept.
-    pub id_expiration_ms: i64,
-    /// How long the committed offsets of an idle group are kept.
-    pub offsets_retention_ms: i64,
-    /// The interval between checks for expired ids and offsets.
-    pub upkeep_ms: i64,
+    pub config: Config,
     pub groups: group::GroupConfig,
     pub topics: Defaults,
+}
+
+impl CoordinatorSettings {
+    pub fn new(config: &Config, incarnation: i32, topics: Defaults) -> Self {
+        Self { incarnation, config: config.clone(), groups: config.groups.config(), topics }
+    }
 }
 
 /// The owner of the coordinator's state. It has no thread of its own: [`inbox::Inbox`] or a test calls
@@ -393,7 +391,8 @@ impl Coordinator {
         steps.extend(retries.into_iter().map(Step::Decide));
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
-            self.next_upkeep_mono_ms = now.mono_ms.saturating_add(self.settings.upkeep_ms);
+            self.next_upkeep_mono_ms =
+                now.mono_ms.saturating_add(self.settings.config.groups.offsets_retention_check_interval_ms);
             steps.push(Step::Upkeep);
         }
         if !self.completed.is_empty() {
@@ -477,10 +476,11 @@ impl Coordinator {
             }
             Step::MoveLogStart(moved) => self.move_log_start(moved, &mut effects),
             Step::Upkeep => {
-                for id in self.state.expire_ids(self.settings.id_expiration_ms, now) {
+                for id in self.state.expire_ids(self.settings.config.transactions.id_expiration_ms, now) {
                     effects.emit(Event::IdExpired { id });
                 }
-                self.state.expire_offsets(self.settings.offsets_retention_ms, now);
+                let retention_minutes = i64::from(self.settings.config.groups.offsets_retention_minutes);
+                self.state.expire_offsets(retention_minutes.saturating_mul(60_000), now);
             }
             Step::Stop => effects.reply_group(self.state.stop_groups()),
         }

@@ -31,7 +31,8 @@ impl Coordinator {
         effects: &mut Effects,
     ) {
         let named = if id.is_empty() { Err(Refusal::InvalidRequest) } else { Ok(()) };
-        if let Err(refusal) = named.and_then(|()| check_timeout(init.timeout_ms, self.settings.max_timeout_ms)) {
+        let max_timeout_ms = i32::try_from(self.settings.config.transactions.max_timeout_ms).unwrap_or(i32::MAX);
+        if let Err(refusal) = named.and_then(|()| check_timeout(init.timeout_ms, max_timeout_ms)) {
             effects.reply(to, Reply::Refused(refusal));
             return;
         }
@@ -46,7 +47,7 @@ impl Coordinator {
                 let mut resolution = self.abort_for(EndCause::NewOwner);
                 if init.expected.is_some() {
                     // The producer is aborting its own transaction, and will retry with the same epoch (T-144).
-                    resolution.protocol = self.settings.protocol;
+                    resolution.protocol = self.settings.config.transactions.protocol();
                 }
                 self.request_end(id, number, EndRequest { caller: None, resolution, client }, effects);
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));

@@ -16,7 +16,7 @@ use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::TxnProtocol;
-use crate::engine::{Now, PartitionId, TopicId, group};
+use crate::engine::{Now, PartitionId, TopicId};
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
 use crate::runtime::events::Events;
@@ -330,10 +330,7 @@ fn settings_with(
     PartitionSettings {
         incarnation: starts.current(),
         starts: starts.clone(),
-        durability: options.durability,
-        producer_expiration_ms: 86_400_000,
-        max_producer_ids: 0,
-        checks_ownership: false,
+        config: Arc::new(config(options)),
         checkpoint_bytes: options.checkpoint_bytes,
         unverified: Arc::default(),
         commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
@@ -349,28 +346,24 @@ thread_local! {
     static METRICS: Arc<Metrics> = Arc::new(Metrics::new(&Config::builtin(), &[]).expect("no topic is named"));
 }
 
+fn config(options: &HarnessOptions) -> Config {
+    let mut config = Config::builtin();
+    config.durability = options.durability;
+    config.transactions.id_expiration_ms = options.id_expiration_ms;
+    config.transactions.version = match options.protocol {
+        TxnProtocol::Classic => 1,
+        TxnProtocol::EpochPerTransaction => 2,
+    };
+    config
+}
+
 pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
-    CoordinatorSettings {
-        incarnation,
-        max_timeout_ms: 900_000,
-        protocol: options.protocol,
-        id_expiration_ms: options.id_expiration_ms,
-        offsets_retention_ms: 604_800_000,
-        upkeep_ms: 60_000,
-        groups: group::GroupConfig {
-            min_session_timeout_ms: 6_000,
-            max_session_timeout_ms: 1_800_000,
-            initial_rebalance_delay_ms: 0,
-            consumer_session_timeout_ms: 45_000,
-            consumer_heartbeat_interval_ms: 5_000,
-            max_size: 1_000,
-        },
-        topics: Defaults {
-            case: Case::Distinguished,
-            partitions: 1,
-            node_id: 1,
-            replication: Replication::Refuse,
-            levels: BrokerLevels::default(),
-        },
-    }
+    let topics = Defaults {
+        case: Case::Distinguished,
+        partitions: 1,
+        node_id: 1,
+        replication: Replication::Refuse,
+        levels: BrokerLevels::default(),
+    };
+    CoordinatorSettings::new(&config(options), incarnation, topics)
 }

@@ -150,7 +150,7 @@ impl Lifecycle {
             && let Some(known) = self.known_open.take()
         {
             for producer in owner.open_transactions().into_iter().filter(|open| !known.contains(open)) {
-                let durability = self.settings.durability;
+                let durability = self.settings.config.durability;
                 self.settings.events.emit(&Event::Orphan { producer, part: self.part, durability });
                 let fencing = Producer { epoch: producer.epoch.saturating_add(1), ..producer };
                 self.backlog.push(orphan_marker(fencing, self.settings.incarnation));

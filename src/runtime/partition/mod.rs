@@ -15,7 +15,7 @@ pub mod turn;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::config::Durability;
+use crate::config::{Config, Durability};
 use crate::engine::TransactionalId;
 use crate::engine::batch::Header;
 use crate::engine::log::Incarnations;
@@ -45,13 +45,7 @@ pub struct PartitionSettings {
     pub incarnation: i32,
     /// The leader epochs that the logs may hold.
     pub starts: Incarnations,
-    pub durability: Durability,
-    /// Producers that are idle for this long are forgotten (T-611).
-    pub producer_expiration_ms: i64,
-    /// A partition that knows this many producers refuses new idempotent ones. 0 means no limit.
-    pub max_producer_ids: usize,
-    /// Whether ACLs are enforced, so that writers must not use the producer id of another user's transactional id.
-    pub checks_ownership: bool,
+    pub config: Arc<Config>,
     /// [`CHECKPOINT_BYTES`], except in tests.
     pub checkpoint_bytes: u64,
     pub unverified: Arc<UnverifiedTotal>,
@@ -148,7 +142,7 @@ impl PendingFlush {
 
 impl PartitionSettings {
     fn is_strict(&self) -> bool {
-        self.durability == Durability::Strict
+        self.config.durability == Durability::Strict
     }
 }
 

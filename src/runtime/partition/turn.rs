@@ -224,12 +224,13 @@ impl PartitionOwner {
     }
 
     fn admit(&mut self, append: Append, now: Now, buffer: &mut TurnBuffer) {
-        let within_limit = self.engine.check_limit(&append.header, self.settings.max_producer_ids);
+        let within_limit = self.engine.check_limit(&append.header, self.settings.config.producers.max_ids);
         if within_limit.is_err() {
             self.settings.events.warnings().producer_limit_reached(self.part, append.header.producer_id, now);
         }
         let admitted = within_limit.and_then(|()| {
-            if self.settings.checks_ownership {
+            // With ACLs, a writer must not use the producer id of another user's transactional id.
+            if self.settings.config.acl.enabled {
                 self.engine.check_ownership(&append.header, append.id.as_ref())?;
             }
             self.engine.admit(&append.header, append.id.as_ref(), append.protocol, now)
@@ -333,11 +334,11 @@ impl PartitionOwner {
     }
 
     fn expire_producers(&mut self, now: Now) {
-        let at_limit = self.engine.is_at_limit(self.settings.max_producer_ids);
+        let at_limit = self.engine.is_at_limit(self.settings.config.producers.max_ids);
         let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
         if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
             self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);
-            self.engine.expire(now, self.settings.producer_expiration_ms);
+            self.engine.expire(now, self.settings.config.producers.id_expiration_ms);
             self.shared.set_producers(self.engine.producer_count());
         }
     }

@@ -49,8 +49,8 @@ impl Console {
             "denied": caller.denied(ResourceType::Cluster, CLUSTER),
             "may_create_topics": caller.may_on_cluster(Operation::Create)
                 || caller.permissions.allows_any(Operation::Create, ResourceType::Topic),
-            "durability": sees_settings.then_some(&config.durability),
-            "marker_sync": sees_settings.then_some(&config.marker_sync),
+            "durability": sees_settings.then_some(config.durability.as_str()),
+            "marker_sync": sees_settings.then_some(config.marker_sync.as_str()),
             "listeners": sees_settings.then_some(listeners),
             "storage": storage,
             "counts": counts,

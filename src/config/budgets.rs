@@ -1,14 +1,10 @@
 //! Derives the default budgets and count limits from the available memory.
 
-use std::collections::BTreeMap;
-
-use figment::Figment;
-use figment::providers::Serialized;
-
-use super::check::whole;
+use super::ConfigError;
 use super::memory::AvailableMemory;
-use super::settings::{Accepts, find};
-use super::sources::{Entry, Origin};
+use super::sources::Origin;
+use super::table::range;
+use super::values::Values;
 
 const LIMIT_KEY: &str = "memory.limit_bytes";
 
@@ -38,23 +34,16 @@ pub(super) fn is_derived(key: &str) -> bool {
     SHARES.iter().chain(COUNTS).any(|(share, _)| *share == key)
 }
 
-/// Lowers the defaults that exceed their share, and returns the origin of each changed value. Nothing changes if the
-/// available memory is unknown.
+/// Lowers the defaults that exceed their share of the memory. Nothing changes if the available memory is unknown.
 pub(super) fn derive(
-    mut values: Figment,
-    winners: &BTreeMap<String, Entry>,
+    values: &mut Values,
     available: Option<AvailableMemory>,
     notes: &mut Vec<String>,
-) -> (Figment, BTreeMap<&'static str, Origin>) {
-    let mut derived = BTreeMap::new();
-    let number = |values: &Figment, key: &str| {
-        values.find_value(key).ok().and_then(|value| i64::try_from(whole(&value)?).ok()).unwrap_or(0)
-    };
-    let total = match (number(&values, LIMIT_KEY), available) {
-        (0, None) => return (values, derived),
+) -> Result<(), ConfigError> {
+    let total = match (values.get::<i64>(LIMIT_KEY)?, available) {
+        (0, None) => return Ok(()),
         (0, Some(available)) => {
-            values = values.merge(Serialized::default(LIMIT_KEY, available.bytes));
-            derived.insert(LIMIT_KEY, Origin::Detected(available.source));
+            values.adjust(LIMIT_KEY, available.bytes, Origin::Detected(available.source));
             available.bytes
         }
         (set, Some(available)) if set > available.bytes => {
@@ -68,27 +57,20 @@ pub(super) fn derive(
     };
     let shares = SHARES.iter().map(|(key, part)| (*key, (total / 64).saturating_mul(*part)));
     for (key, share) in shares.chain(COUNTS.iter().map(|(key, bytes)| (*key, total / bytes))) {
-        let share = share.max(minimum(key));
-        if !winners.contains_key(key) && number(&values, key) > share {
-            values = values.merge(Serialized::default(key, share));
-            derived.insert(key, Origin::Share);
+        let share = share.max(*range(key).start());
+        if values.given(key).is_none() && values.get::<i64>(key)? > share {
+            values.adjust(key, share, Origin::Share);
         }
     }
-    let (message, request) = (number(&values, "topics.max_message_bytes"), number(&values, "net.max_request_bytes"));
+    let (message, request): (i64, i64) =
+        (values.get("topics.max_message_bytes")?, values.get("net.max_request_bytes")?);
     if message > request {
         notes.push(format!(
             "topics.max_message_bytes is {message}, but a request may have {request} bytes, because {LIMIT_KEY} is \
              {total}: give the broker more memory, or set net.max_request_bytes"
         ));
     }
-    (values, derived)
-}
-
-fn minimum(key: &str) -> i64 {
-    match find(key).map(|setting| setting.accepts) {
-        Some(Accepts::Number { min, .. }) => min,
-        _ => 0,
-    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Security settings from every source.
 
-use super::tests::{env, load, shown};
-use super::*;
+use crate::config::tests::{env, load, shown};
+use crate::config::*;
 
 /// Stands for a secret in these tests.
 const SECRET: &str = "hunter2";

@@ -1,10 +1,14 @@
 //! Settings of TLS, SASL, ACLs and the admin port, as the rest of the broker reads them.
 
+mod resolve;
+#[cfg(test)]
+mod tests;
+
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use super::{AdminAuth, ClientAuth, Config};
 
-use super::{Config, HostPort, Secret};
+pub(super) use resolve::{resolve, warnings};
 
 /// The folder of the data directory that holds the development certificates.
 pub const CERTS_DIR: &str = "certs";
@@ -77,29 +81,6 @@ impl Mechanism {
     }
 }
 
-/// Kafka's `ssl.client.auth`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ClientAuth {
-    /// Clients are not asked for a certificate.
-    #[default]
-    None,
-    /// A client without a certificate is anonymous.
-    Requested,
-    /// A client without a certificate is refused.
-    Required,
-}
-
-impl ClientAuth {
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Requested => "requested",
-            Self::Required => "required",
-        }
-    }
-}
-
 /// The TLS settings of one port. The files are PEM, and have not been opened yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tls {
@@ -128,15 +109,6 @@ impl Tls {
     }
 }
 
-/// The settings that all SASL listeners share, including re-authentication (KIP-368).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sasl {
-    pub max_reauth_ms: i64,
-    pub failure_delay_ms: i64,
-    pub max_users: usize,
-    pub oauth: Option<OAuth>,
-}
-
 /// How OAUTHBEARER tokens are checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OAuth {
@@ -157,48 +129,6 @@ pub struct OAuth {
 pub enum Jwks {
     File(PathBuf),
     Url(String),
-}
-
-/// How requests are authorized.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
-pub struct Authorizer {
-    pub enabled: bool,
-    /// Principals that may do everything, such as `User:admin`.
-    pub super_users: Vec<String>,
-    pub allow_everyone_if_no_acl_found: bool,
-    pub max_acls: usize,
-}
-
-/// When the HTTP ports require a credential.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum AdminAuth {
-    /// Like `Required` if [`Config::is_secured`], and otherwise like `Off`.
-    Auto,
-    /// Clients need a credential except on loopback.
-    Required,
-    /// Clients need a credential on loopback too.
-    Always,
-    /// Clients never need a credential.
-    Off,
-}
-
-/// The HTTP port for metrics, health and operators.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
-pub struct Admin {
-    /// Port 0 selects any free port.
-    pub bind: HostPort,
-    /// The bearer token that allows everything.
-    pub token: Option<Secret>,
-    pub auth: AdminAuth,
-    pub open_metrics: bool,
-    pub read_only: bool,
-    /// The host names that browsers may use besides `localhost` and IP addresses.
-    pub hosts: Vec<String>,
-    /// Set if the port uses HTTPS.
-    pub tls: Option<Tls>,
 }
 
 impl Config {

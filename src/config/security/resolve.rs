@@ -1,0 +1,195 @@
+//! Combines the security settings for each port, and runs the checks that span several settings.
+
+use std::path::{Path, PathBuf};
+
+use crate::config::syntax::{self, Syntax};
+use crate::config::values::Values;
+use crate::config::{
+    AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Listener, Mechanism, OAuth, Protocol, Secret, Tls, users,
+};
+
+fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
+    Err(ConfigError(why.into()))
+}
+
+/// Completes `config`, and reads the files that hold passwords and the token. Relative paths begin at `dir`.
+pub(in crate::config) fn resolve(config: &mut Config, values: &Values, dir: &Path) -> Result<(), ConfigError> {
+    let dev_certs: bool = values.get("tls.dev_certs")?;
+    if key_pair(values, "tls")?.is_some() && dev_certs {
+        return refuse("tls.cert_file and tls.dev_certs are both set: keep one of them");
+    }
+    let hosts = syntax::certificate_hosts(&values.value("tls.dev_hosts")).map_err(ConfigError)?;
+    config.dev_certs = dev_certs.then_some(hosts);
+    config.sasl.oauth = oauth(values)?;
+    for (name, open) in config.listeners.iter_mut() {
+        listener(open, &format!("listeners.{}", name.as_str()), values)?;
+    }
+    let client_auth = values.get("admin.client_auth")?;
+    if values.get("admin.tls")? {
+        config.admin.tls = Some(port_tls(values, "admin", "tls", client_auth)?);
+    } else if client_auth != ClientAuth::None {
+        return refuse("admin.client_auth needs TLS on the admin port: set admin.tls = true");
+    }
+    if values.get("console.tls")? {
+        config.console.tls = Some(port_tls(values, "console", "tls", ClientAuth::None)?);
+    }
+    config.admin.token = admin_token(values, dir)?;
+    let users_file: Option<PathBuf> = values.get("users_file")?;
+    config.users = users::load(&values.value("users"), users_file.as_deref(), dir).map_err(ConfigError)?;
+    config.acls = syntax::rules(&values.value("acls")).map_err(ConfigError)?;
+    config.acl.super_users = syntax::principals(&values.value("acl.super_users")).map_err(ConfigError)?;
+    if !config.acls.is_empty() && !config.acl.enabled {
+        return refuse("acls declares rules that would not be enforced: set acl.enabled = true");
+    }
+    if !config.admin.open_metrics && (!config.is_secured() || config.admin.auth == AdminAuth::Off) {
+        return refuse(
+            "admin.open_metrics = false would not be enforced: set admin.token, and do not turn admin.auth off",
+        );
+    }
+    let is_local =
+        matches!(&config.console.bind, ConsoleBind::IfFree(at) | ConsoleBind::Required(at) if at.is_loopback());
+    let read_only: Option<bool> = values.get("console.read_only")?;
+    config.console.read_only = read_only.unwrap_or(!is_local && !config.is_secured());
+    Ok(())
+}
+
+/// Returns the certificate and key files under `prefix`, which must be set together.
+fn key_pair(values: &Values, prefix: &str) -> Result<Option<(PathBuf, PathBuf)>, ConfigError> {
+    let file = |name: &str| values.get::<Option<PathBuf>>(&format!("{prefix}.{name}"));
+    match (file("cert_file")?, file("key_file")?) {
+        (Some(_), None) => refuse(format!("{prefix}.cert_file is set without its key: set {prefix}.key_file too")),
+        (None, Some(_)) => {
+            refuse(format!("{prefix}.key_file is set without its certificate: set {prefix}.cert_file too"))
+        }
+        (cert, key) => Ok(cert.zip(key)),
+    }
+}
+
+fn admin_token(values: &Values, dir: &Path) -> Result<Option<Secret>, ConfigError> {
+    let token: Option<String> = values.get("admin.token")?;
+    let Some(path) = values.get::<Option<PathBuf>>("admin.token_file")? else { return Ok(token.map(Secret::new)) };
+    if token.is_some() {
+        return refuse("admin.token and admin.token_file are both set: keep one of them");
+    }
+    let token = Secret::from_file(&dir.join(&path)).map_err(|why| ConfigError(format!("admin.token_file: {why}")))?;
+    if !token.is_token() {
+        return refuse(format!("admin.token_file: {} must hold {}", path.display(), Syntax::Token.expected()));
+    }
+    Ok(Some(token))
+}
+
+fn oauth(values: &Values) -> Result<Option<OAuth>, ConfigError> {
+    let ca_file: Option<PathBuf> = values.get("sasl.oauth.ca_file")?;
+    let issuer: Option<String> = values.get("sasl.oauth.issuer")?;
+    let audience: Vec<String> = values.get("sasl.oauth.audience")?;
+    let subject_claim = values.get("sasl.oauth.subject_claim")?;
+    match values.get::<Option<String>>("sasl.oauth.jwks")? {
+        None if ca_file.is_none() && issuer.is_none() && audience.is_empty() => Ok(None),
+        None => refuse("sasl.oauth has no keys to check tokens with: set sasl.oauth.jwks"),
+        Some(_) if audience.is_empty() => {
+            refuse("sasl.oauth.jwks would admit tokens that were issued for other services: set sasl.oauth.audience")
+        }
+        Some(jwks) => {
+            let jwks = syntax::jwks(&jwks).map_err(ConfigError)?;
+            Ok(Some(OAuth { jwks, ca_file, issuer, audience, subject_claim }))
+        }
+    }
+}
+
+/// `key` is `listeners.NAME`.
+fn listener(open: &mut Listener, key: &str, values: &Values) -> Result<(), ConfigError> {
+    let protocol: Option<String> = values.get(&format!("{key}.protocol"))?;
+    let protocol = protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
+    let check_unused = |part: &str, protocols: &str| {
+        if !values.entries().any(|entry| entry.key.starts_with(&format!("{key}.{part}."))) {
+            return Ok(());
+        }
+        refuse(format!("{key}.{part} has no effect with {}: set {key}.protocol to {protocols}", protocol.as_str()))
+    };
+    if protocol.has_tls() {
+        // The broker-wide setting does not apply to SASL_SSL listeners (KIP-684).
+        let general = if protocol == Protocol::Ssl { values.get("tls.client_auth")? } else { ClientAuth::None };
+        let own: Option<ClientAuth> = values.get(&format!("{key}.tls.client_auth"))?;
+        open.tls = Some(port_tls(values, key, &format!("{key}.tls"), own.unwrap_or(general))?);
+    } else {
+        check_unused("tls", "SSL or SASL_SSL")?;
+    }
+    if !protocol.has_sasl() {
+        return check_unused("sasl", "SASL_SSL or SASL_PLAINTEXT");
+    }
+    let is_possible =
+        |mechanism: &Mechanism| *mechanism != Mechanism::OAuthBearer || values.entry("sasl.oauth.jwks").is_some();
+    open.mechanisms = match values.entry(&format!("{key}.sasl.mechanisms")).or(values.entry("sasl.mechanisms")) {
+        Some(named) => syntax::mechanisms(&named.value).map_err(ConfigError)?,
+        None => Mechanism::ALL.into_iter().filter(is_possible).collect(),
+    };
+    if !open.mechanisms.iter().all(is_possible) {
+        return refuse(format!("{key} offers OAUTHBEARER without keys to check tokens with: set sasl.oauth.jwks"));
+    }
+    Ok(())
+}
+
+/// The settings under the port's `own` prefix override `tls.*`, which overrides the development certificates.
+fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> Result<Tls, ConfigError> {
+    let key = |name: &str| {
+        Some(format!("{own}.{name}")).filter(|key| values.entry(key).is_some()).unwrap_or_else(|| format!("tls.{name}"))
+    };
+    let data_dir: PathBuf = values.get("data_dir")?;
+    let dev = values.get::<bool>("tls.dev_certs")?.then(|| Tls::dev(&data_dir));
+    let (dev_pair, dev_ca) = dev.map(|dev| ((dev.cert_file, dev.key_file), dev.client_ca_file)).unzip();
+    let Some((cert_file, key_file)) = key_pair(values, own)?.or(key_pair(values, "tls")?).or(dev_pair) else {
+        return refuse(format!(
+            "{port} uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests"
+        ));
+    };
+    let client_ca_file = values.get::<Option<PathBuf>>(&key("client_ca_file"))?.or(dev_ca.flatten());
+    if client_auth != ClientAuth::None && client_ca_file.is_none() {
+        return refuse(format!(
+            "{port} asks clients for a certificate and has no CA to check it with: set tls.client_ca_file"
+        ));
+    }
+    Ok(Tls { cert_file, key_file, client_ca_file, client_auth, principal_rules: values.get(&key("principal_rules"))? })
+}
+
+/// Warnings about settings that are valid but protect less than they seem to.
+pub(in crate::config) fn warnings(config: &Config, values: &Values) -> Result<Vec<String>, ConfigError> {
+    let mut notes = Vec::new();
+    let requires_cert = |open: &Listener| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    let authenticates = |open: &Listener| open.protocol().has_sasl() || requires_cert(open);
+    let any = |test: &dyn Fn(&Listener) -> bool| config.listeners.iter().any(|(_, open)| test(open));
+    if !config.acl.enabled && (any(&authenticates) || !config.users.is_empty()) {
+        notes.extend(config.listeners.iter().filter(|(_, open)| !authenticates(open)).map(|(name, _)| {
+            let name = name.as_str();
+            format!(
+                "clients of the {name} listener need no credential and may do everything, even change passwords: set \
+                 listeners.{name}.protocol or acl.enabled"
+            )
+        }));
+    }
+    let has_tls = any(&|open| open.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
+    let general = [
+        (
+            (values.entry("sasl.mechanisms").is_some() || config.sasl.oauth.is_some())
+                && !any(&|open| open.protocol().has_sasl()),
+            "no listener uses the SASL settings: set listeners.external.protocol to SASL_SSL or SASL_PLAINTEXT",
+        ),
+        (
+            !has_tls && (config.dev_certs.is_some() || values.entry("tls.cert_file").is_some()),
+            "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL",
+        ),
+        (
+            values.get::<ClientAuth>("tls.client_auth")? == ClientAuth::Required && !any(&requires_cert),
+            "tls.client_auth applies to SSL listeners only: a SASL_SSL listener needs listeners.NAME.tls.client_auth",
+        ),
+        (
+            !config.acl.enabled && !config.acl.super_users.is_empty(),
+            "acl.super_users has no effect, because every client may do everything: set acl.enabled = true",
+        ),
+        (
+            config.is_secured() && config.admin.auth == AdminAuth::Off && !config.admin.bind.is_loopback(),
+            "admin.auth is off: anybody who reaches the admin port may use it without a credential",
+        ),
+    ];
+    notes.extend(general.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()));
+    Ok(notes)
+}
