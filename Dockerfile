@@ -1,7 +1,7 @@
 # Builds a scratch image with one static binary and the few files that it needs.
 #
 #   docker build -t oncelog .                        needs BuildKit, which is the default since Docker 23
-#   docker build --build-arg LIBC=gnu -t oncelog .   where rustup cannot add the musl target
+#   docker build --build-arg LIBC=musl -t oncelog .  with musl instead of glibc; our checks do not cover it
 #   docker build --target shell -t oncelog:shell .   with a small shell, for Testcontainers and compose files made for Kafka
 #   docker build --target from-binary DIR            no base image at all: DIR/rootfs, made by docker/rootfs
 #   docker build --target shell-from-binary DIR      the same with docker/shell/rootfs
@@ -10,15 +10,15 @@ ARG DEBIAN=bookworm
 
 FROM rust:${RUST_VERSION}-${DEBIAN} AS build
 SHELL ["/bin/bash", "-o", "pipefail", "-c"]
-# musl or gnu (glibc). Both are linked statically.
-ARG LIBC=musl
+# gnu (glibc) or musl. Both are linked statically.
+ARG LIBC=gnu
 WORKDIR /src
 
 # hadolint ignore=DL3008
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates musl-tools \
-    && rm -rf /var/lib/apt/lists/*
-RUN target="$(uname -m)-unknown-linux-${LIBC}" \
-    && { test -d "$(rustc --print sysroot)/lib/rustlib/${target}" || rustup target add "${target}"; }
+RUN if [ "${LIBC}" = musl ]; then \
+        apt-get update && apt-get install -y --no-install-recommends musl-tools && rm -rf /var/lib/apt/lists/* \
+        && rustup target add "$(uname -m)-unknown-linux-musl"; \
+    fi
 # cargo-auditable embeds the dependency list in the binary for vulnerability scanners.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     cargo install --quiet --locked cargo-auditable@0.7.7
@@ -42,7 +42,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends busybox-static 
 # Metadata shared by all images.
 FROM scratch AS frame
 ARG REVISION=unknown
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 ARG CREATED=unknown
 # The URL of the source repository.
 ARG SOURCE=unknown

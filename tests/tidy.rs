@@ -463,6 +463,21 @@ fn the_word_check_sees_what_it_should() {
     }
 }
 
+#[test]
+fn the_chart_and_the_image_have_the_programs_version() {
+    let mut wrong = Vec::new();
+    for (path, starts) in [
+        ("helm/oncelog/Chart.yaml", &["version: ", "appVersion: ", "      image: oncelog:"][..]),
+        ("Dockerfile", &["ARG VERSION="]),
+    ] {
+        let text = read_to_string(path).unwrap();
+        let lines = starts.iter().map(|start| format!("{start}{}", env!("CARGO_PKG_VERSION")));
+        let missing = lines.filter(|wanted| !text.lines().any(|line| line == wanted));
+        wrong.extend(missing.map(|line| format!("{path} lacks `{line}`: run packaging/copy-version")));
+    }
+    none(&wrong);
+}
+
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
 fn the_list_of_failing_client_tests_does_not_grow() {

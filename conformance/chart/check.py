@@ -16,6 +16,8 @@ import yaml
 import settings
 
 CHART = pathlib.Path("helm/oncelog")
+# The golden files stay the same from one release to the next.
+VERSION = re.search(r"(?m)^version: (.*)$", (CHART / "Chart.yaml").read_text())[1]
 GOLDEN = pathlib.Path("conformance/chart/golden")
 OLDEST, NEWEST = "1.28", "1.37"
 UPDATE = sys.argv[1:] == ["--update"]
@@ -217,7 +219,7 @@ def rendered(chart):
             taken(name, env, binary)
             asked += 1
         text = "".join(f"# {t}\n" + yaml.safe_dump_all(map(digest, d), width=120) for t, d in templates.items() if d)
-        update(GOLDEN / f"{name}.yaml", text + commented(notes), "golden")
+        update(GOLDEN / f"{name}.yaml", (text + commented(notes)).replace(VERSION, "VERSION"), "golden")
     shown(f"objects valid in Kubernetes {OLDEST} and {NEWEST}", objects)
     shown("environments accepted by the broker", asked)
 

@@ -85,7 +85,8 @@ fn every_series_of_a_closed_set_is_there_from_the_start() {
         assert_eq!(series.get(name), Some(&0.0), "{name}");
     }
     assert_eq!(series.get("oncelog_durability_info{durability=\"strict\",marker_sync=\"answer\"}"), Some(&1.0));
-    assert!(series.keys().any(|name| name.starts_with("oncelog_build_info{") && name.contains("version=\"0.1.0\"")));
+    let version = format!("version=\"{}\"", env!("CARGO_PKG_VERSION"));
+    assert!(series.keys().any(|name| name.starts_with("oncelog_build_info{") && name.contains(&version)));
     assert!(series.contains_key("process_resident_memory_bytes"));
 }
 

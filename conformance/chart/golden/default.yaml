@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -29,8 +29,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 # services.yaml
@@ -42,8 +42,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-headless
   namespace: shop
 spec:
@@ -66,8 +66,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -88,8 +88,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: orders-oncelog-admin
   namespace: shop
@@ -112,8 +112,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -164,7 +164,7 @@ spec:
           value: 0.0.0.0:9644
         - name: ONCELOG_CONSOLE__BIND
           value: ''
-        image: oncelog:0.1.0
+        image: oncelog:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -264,7 +264,7 @@ spec:
     - --transaction
     - --timeout-s
     - '60'
-    image: oncelog:0.1.0
+    image: oncelog:VERSION
     imagePullPolicy: IfNotPresent
     name: doctor
     resources:
@@ -288,9 +288,9 @@ spec:
     seccompProfile:
       type: RuntimeDefault
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
+# The image oncelog:VERSION is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #

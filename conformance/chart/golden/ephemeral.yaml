@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-headless
   namespace: shop
 spec:
@@ -31,8 +31,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -53,8 +53,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: orders-oncelog-admin
   namespace: shop
@@ -77,8 +77,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -136,7 +136,7 @@ spec:
           value: '4'
         - name: ONCELOG_TOPICS__RETENTION_BYTES
           value: '1073741824'
-        image: oncelog:0.1.0
+        image: oncelog:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -202,10 +202,10 @@ spec:
   updateStrategy:
     type: RollingUpdate
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 # Its data is deleted with the Pod, because persistence.enabled is false.
 #
-# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
+# The image oncelog:VERSION is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #

@@ -14,9 +14,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log
   namespace: shop
 spec:
@@ -77,9 +77,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log
   namespace: shop
 spec:
@@ -100,9 +100,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log
   namespace: shop
 # services.yaml
@@ -114,9 +114,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log-headless
   namespace: shop
 spec:
@@ -141,9 +141,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log
   namespace: shop
 spec:
@@ -164,9 +164,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: payments-log-admin
   namespace: shop
@@ -189,9 +189,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log-external
   namespace: shop
 spec:
@@ -215,9 +215,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log-console
   namespace: shop
 spec:
@@ -239,9 +239,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     example.com/team: payments
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: payments-log
   namespace: shop
 spec:
@@ -493,7 +493,7 @@ spec:
   - key: data
     operator: Exists
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 #
 # Clients in this cluster bootstrap at
 #

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -59,8 +59,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -81,8 +81,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 # services.yaml
@@ -94,8 +94,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-headless
   namespace: shop
 spec:
@@ -118,8 +118,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -140,8 +140,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: orders-oncelog-admin
   namespace: shop
@@ -164,8 +164,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-external
   namespace: shop
 spec:
@@ -190,8 +190,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -244,7 +244,7 @@ spec:
           value: 0.0.0.0:9644
         - name: ONCELOG_CONSOLE__BIND
           value: ''
-        image: oncelog:0.1.0
+        image: oncelog:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -346,7 +346,7 @@ spec:
     - --transaction
     - --timeout-s
     - '60'
-    image: oncelog:0.1.0
+    image: oncelog:VERSION
     imagePullPolicy: IfNotPresent
     name: doctor
     resources:
@@ -370,9 +370,9 @@ spec:
     seccompProfile:
       type: RuntimeDefault
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
+# The image oncelog:VERSION is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #

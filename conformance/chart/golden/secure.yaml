@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -29,8 +29,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 # servicemonitor.yaml
@@ -42,8 +42,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -72,8 +72,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-headless
   namespace: shop
 spec:
@@ -96,8 +96,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -118,8 +118,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: orders-oncelog-admin
   namespace: shop
@@ -142,8 +142,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -212,7 +212,7 @@ spec:
           value: /run/oncelog/tls/tls.key
         - name: ONCELOG_USERS_FILE
           value: /run/oncelog/passwords
-        image: oncelog:0.1.0
+        image: oncelog:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -337,7 +337,7 @@ spec:
     - --user=admin
     - --mechanism=SCRAM-SHA-512
     - --password-file=/run/oncelog/password
-    image: oncelog:0.1.0
+    image: oncelog:VERSION
     imagePullPolicy: IfNotPresent
     name: doctor
     resources:
@@ -379,9 +379,9 @@ spec:
             path: password
           name: broker-users
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
+# The image oncelog:VERSION is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #

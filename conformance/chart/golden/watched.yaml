@@ -11,9 +11,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     grafana_dashboard: '1'
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-dashboard-broker
   namespace: monitoring
 ---
@@ -29,9 +29,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     grafana_dashboard: '1'
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-dashboard-consumers
   namespace: monitoring
 ---
@@ -47,9 +47,9 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: VERSION
     grafana_dashboard: '1'
-    helm.sh/chart: oncelog-0.1.0
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-dashboard-transactions
   namespace: monitoring
 # grafanadashboards.yaml
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-broker
   namespace: monitoring
 spec:
@@ -81,8 +81,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-consumers
   namespace: monitoring
 spec:
@@ -101,8 +101,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-transactions
   namespace: monitoring
 spec:
@@ -121,8 +121,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -142,8 +142,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -171,8 +171,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     release: kube-prometheus-stack
   name: orders-oncelog
   namespace: shop
@@ -198,8 +198,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 # servicemonitor.yaml
@@ -211,8 +211,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     release: kube-prometheus-stack
   name: orders-oncelog
   namespace: monitoring
@@ -247,8 +247,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog-headless
   namespace: shop
 spec:
@@ -271,8 +271,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -293,8 +293,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
     oncelog.service: admin
   name: orders-oncelog-admin
   namespace: shop
@@ -317,8 +317,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: oncelog
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: oncelog-0.1.0
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
   name: orders-oncelog
   namespace: shop
 spec:
@@ -369,7 +369,7 @@ spec:
           value: 0.0.0.0:9644
         - name: ONCELOG_CONSOLE__BIND
           value: ''
-        image: oncelog:0.1.0
+        image: oncelog:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -469,7 +469,7 @@ spec:
     - --transaction
     - --timeout-s
     - '60'
-    image: oncelog:0.1.0
+    image: oncelog:VERSION
     imagePullPolicy: IfNotPresent
     name: doctor
     resources:
@@ -493,9 +493,9 @@ spec:
     seccompProfile:
       type: RuntimeDefault
 # NOTES.txt
-# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+# oncelog VERSION: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
+# The image oncelog:VERSION is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
