@@ -28,6 +28,7 @@ pub mod client_metrics;
 pub mod compaction;
 pub mod coordinator;
 pub mod fetch;
+pub mod fields;
 pub mod group;
 pub mod ids;
 pub mod layered;

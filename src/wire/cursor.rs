@@ -1,4 +1,6 @@
-//! A bounds-checked reader for untrusted bytes.
+//! Adds the varints, lengths and tagged fields of Kafka's protocol to the byte reader, and says why a request is invalid.
+
+use crate::engine::fields::Reader;
 
 /// Why bytes are not a valid request (V-105, V-106).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -27,37 +29,31 @@ pub enum Malformed {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Cursor<'a> {
-    rest: &'a [u8],
-}
+pub(super) struct Cursor<'a>(Reader<'a>);
 
 impl<'a> Cursor<'a> {
     pub(super) const fn new(bytes: &'a [u8]) -> Self {
-        Self { rest: bytes }
+        Self(Reader::new(bytes))
     }
 
     pub(super) const fn remaining(&self) -> usize {
-        self.rest.len()
+        self.0.rest().len()
     }
 
     pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
-        let (taken, rest) = self.rest.split_at_checked(length).ok_or(Malformed::Truncated)?;
-        self.rest = rest;
-        Ok(taken)
+        self.0.take(length).ok_or(Malformed::Truncated)
     }
 
     pub(super) fn exactly<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
-        let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(Malformed::Truncated)?;
-        self.rest = rest;
-        Ok(*taken)
+        self.0.array().ok_or(Malformed::Truncated)
     }
 
     pub(super) fn i16(&mut self) -> Result<i16, Malformed> {
-        self.exactly().map(i16::from_be_bytes)
+        self.0.i16().ok_or(Malformed::Truncated)
     }
 
     pub(super) fn i32(&mut self) -> Result<i32, Malformed> {
-        self.exactly().map(i32::from_be_bytes)
+        self.0.i32().ok_or(Malformed::Truncated)
     }
 
     /// Reads an unsigned varint of at most five bytes. A value above 32 bits is refused, because the codec might read

@@ -42,74 +42,51 @@ pub struct SharePartition {
 impl ShareRequest {
     /// Reads a body that has passed the guard, which has bounded its counts.
     pub fn read(api: Api, version: i16, body: &Bytes) -> Result<Self, Malformed> {
-        let mut from = Reader { body, cursor: Cursor::new(body) };
-        let mut request = Self { group: from.text()?, member: from.text()?, epoch: from.int()?, ..Self::default() };
+        let from = &mut Cursor::new(body);
+        let mut request = Self { group: text(from)?, member: text(from)?, epoch: from.i32()?, ..Self::default() };
         if api == Api::ShareFetch {
-            let (max_wait_ms, min_bytes, max_bytes, max_records) = (from.int()?, from.int()?, from.int()?, from.int()?);
+            let (max_wait_ms, min_bytes, max_bytes, max_records) = (from.i32()?, from.i32()?, from.i32()?, from.i32()?);
             // The preferred size of a range of acquired records, which is only a hint.
-            from.int()?;
-            let is_strict = version >= 2 && from.flag()?;
+            from.i32()?;
+            let is_strict = version >= 2 && from.take(1)? != [0];
             request.limits = ShareLimits { max_wait_ms, min_bytes, max_bytes, max_records, is_strict };
         }
-        request.is_renewal = version >= 2 && from.flag()?;
-        request.topics = from.structs(|from| Ok((from.topic()?, from.structs(Reader::partition)?)))?;
+        request.is_renewal = version >= 2 && from.take(1)? != [0];
+        let batch = |from: &mut Cursor<'_>| {
+            let (first, last) = (Offset::from_be_bytes(from.exactly()?), Offset::from_be_bytes(from.exactly()?));
+            Ok(AckBatch { first, last, codes: body.slice_ref(blob(from)?) })
+        };
+        let partition = |from: &mut Cursor<'_>| Ok(SharePartition { index: from.i32()?, acks: structs(from, batch)? });
+        request.topics = structs(from, |from| Ok((TopicId(from.exactly()?), structs(from, partition)?)))?;
         if api == Api::ShareFetch {
-            request.forgotten = from.structs(|from| Ok((from.topic()?, from.list(Reader::int)?)))?;
+            request.forgotten = structs(from, |from| Ok((TopicId(from.exactly()?), list(from, Cursor::i32)?)))?;
         }
         Ok(request)
     }
 }
 
-struct Reader<'a> {
-    body: &'a Bytes,
-    cursor: Cursor<'a>,
+type Read<T> = Result<T, Malformed>;
+
+fn blob<'a>(from: &mut Cursor<'a>) -> Read<&'a [u8]> {
+    let length = from.length(Width::Compact)?;
+    from.take(length.unwrap_or(0))
 }
 
-impl<'a> Reader<'a> {
-    fn int(&mut self) -> Result<i32, Malformed> {
-        self.cursor.i32()
-    }
+fn text(from: &mut Cursor<'_>) -> Read<String> {
+    std::str::from_utf8(blob(from)?).map(str::to_owned).map_err(|_| Malformed::NotUtf8)
+}
 
-    fn offset(&mut self) -> Result<Offset, Malformed> {
-        self.cursor.exactly().map(i64::from_be_bytes)
-    }
+fn list<'a, T>(from: &mut Cursor<'a>, item: impl Fn(&mut Cursor<'a>) -> Read<T>) -> Read<Vec<T>> {
+    let count = from.length(Width::Compact)?.ok_or(Malformed::ForbiddenNull)?;
+    (0..count).map(|_| item(from)).collect()
+}
 
-    fn flag(&mut self) -> Result<bool, Malformed> {
-        self.cursor.exactly().map(|[byte]| byte != 0)
-    }
-
-    fn topic(&mut self) -> Result<TopicId, Malformed> {
-        self.cursor.exactly().map(TopicId)
-    }
-
-    fn blob(&mut self) -> Result<&'a [u8], Malformed> {
-        let length = self.cursor.length(Width::Compact)?;
-        self.cursor.take(length.unwrap_or(0))
-    }
-
-    fn text(&mut self) -> Result<String, Malformed> {
-        std::str::from_utf8(self.blob()?).map(str::to_owned).map_err(|_| Malformed::NotUtf8)
-    }
-
-    fn list<T>(&mut self, item: impl Fn(&mut Self) -> Result<T, Malformed>) -> Result<Vec<T>, Malformed> {
-        let count = self.cursor.length(Width::Compact)?.ok_or(Malformed::ForbiddenNull)?;
-        (0..count).map(|_| item(self)).collect()
-    }
-
-    /// Reads a list whose items end with tagged fields.
-    fn structs<T>(&mut self, item: impl Fn(&mut Self) -> Result<T, Malformed>) -> Result<Vec<T>, Malformed> {
-        self.list(|from| {
-            let item = item(from)?;
-            from.cursor.skip_tags(&mut { u32::MAX }).map(|()| item)
-        })
-    }
-
-    fn partition(&mut self) -> Result<SharePartition, Malformed> {
-        let batch = |from: &mut Self| {
-            Ok(AckBatch { first: from.offset()?, last: from.offset()?, codes: from.body.slice_ref(from.blob()?) })
-        };
-        Ok(SharePartition { index: self.int()?, acks: self.structs(batch)? })
-    }
+/// Reads a list whose items end with tagged fields.
+fn structs<'a, T>(from: &mut Cursor<'a>, item: impl Fn(&mut Cursor<'a>) -> Read<T>) -> Read<Vec<T>> {
+    list(from, |from| {
+        let item = item(from)?;
+        from.skip_tags(&mut { u32::MAX }).map(|()| item)
+    })
 }
 
 /// A ShareFetch or ShareAcknowledge response.

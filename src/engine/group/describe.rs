@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::{Group, GroupType, State};
+use crate::engine::fields::Reader;
 use crate::engine::{InstanceId, MemberId, Now};
 
 /// One entry of DescribeGroups. That API reports an unknown group as "Dead" (G-462).
@@ -40,20 +41,17 @@ impl MemberDescription {
     /// Parses a consumer assignment into topics and partitions, or returns `None`. The bytes come from the group
     /// leader, so no count in them is trusted.
     pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
-        let (_version, rest) = self.assignment.split_first_chunk::<2>()?;
-        let (topics, mut rest) = rest.split_first_chunk()?;
+        let mut reader = Reader::new(&self.assignment);
+        let (_version, topics) = (reader.i16()?, reader.count()?);
         let mut assigned = Vec::new();
-        for _ in 0..u32::from_be_bytes(*topics) {
-            let (length, tail) = rest.split_first_chunk()?;
-            let (name, tail) = tail.split_at_checked(u16::from_be_bytes(*length).into())?;
-            let (count, tail) = tail.split_first_chunk()?;
-            let bytes = usize::try_from(u32::from_be_bytes(*count)).ok()?.checked_mul(4)?;
-            let (partitions, tail) = tail.split_at_checked(bytes)?;
+        for _ in 0..topics {
+            let length = u16::from_be_bytes(reader.array()?);
+            let (name, count) = (reader.take(length.into())?, reader.count()?);
+            let partitions = reader.take(count.checked_mul(4)?)?;
             if !partitions.is_empty() {
                 let partitions = partitions.as_chunks().0.iter().copied().map(i32::from_be_bytes);
                 assigned.push((std::str::from_utf8(name).ok()?, partitions.collect()));
             }
-            rest = tail;
         }
         Some(assigned)
     }

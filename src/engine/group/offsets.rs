@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{CONSUMER, Group, GroupStep, State};
+use crate::engine::fields::Reader;
 use crate::engine::{MemberClaim, Now, Refusal, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -148,16 +149,7 @@ pub(super) fn claims_nothing(claim: &MemberClaim) -> bool {
 
 /// Parses the prefix that all versions of a consumer subscription share (G-1502): a version and an array of topics.
 fn subscribed_topics(metadata: &[u8]) -> Option<Vec<TopicName>> {
-    let (_version, rest) = metadata.split_first_chunk::<2>()?;
-    let (count, mut rest) = rest.split_first_chunk::<4>()?;
-    let count = u32::try_from(i32::from_be_bytes(*count)).ok()?;
-    let mut topics = Vec::new();
-    for _ in 0..count {
-        let (length, tail) = rest.split_first_chunk::<2>()?;
-        let length = usize::try_from(i16::from_be_bytes(*length)).ok()?;
-        let (name, tail) = tail.split_at_checked(length)?;
-        topics.push(TopicName::from(std::str::from_utf8(name).ok()?));
-        rest = tail;
-    }
-    Some(topics)
+    let mut reader = Reader::new(metadata);
+    let (_version, count) = (reader.i16()?, reader.count()?);
+    (0..count).map(|_| reader.short_text().map(TopicName::from)).collect()
 }

@@ -4,12 +4,11 @@
 //! Kafka keeps the last entry of an id, which is the one that it would have written. oncelog reads all entries, so it
 //! detects duplicates across a restart (T-712 R).
 
-use std::fmt;
-
 use super::Partition;
 use super::open::OpenTxns;
 use super::producers::{ProducerEntry, Producers, RetainedBatch};
-use crate::engine::{Epoch, Now, Offset, Producer};
+use crate::engine::fields::Reader;
+use crate::engine::{Now, Offset, Producer};
 
 const VERSION: i16 = 1;
 const ENTRY_BYTES: usize = 46;
@@ -20,26 +19,17 @@ const CHECKED_FROM: usize = 6;
 pub const EMPTY_SNAPSHOT_BYTES: usize = 10;
 
 /// Why a snapshot cannot be used. The caller falls back to an older one or to the log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSnapshot {
+    #[error("the snapshot is cut short")]
     Short,
+    #[error("the snapshot has the unknown version {0}")]
     Version(i16),
+    #[error("the checksum of the snapshot is wrong")]
     Checksum,
+    #[error("the entries of the snapshot contradict each other")]
     Contents,
 }
-
-impl fmt::Display for InvalidSnapshot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Short => f.write_str("the snapshot is cut short"),
-            Self::Version(version) => write!(f, "the snapshot has the unknown version {version}"),
-            Self::Checksum => f.write_str("the checksum of the snapshot is wrong"),
-            Self::Contents => f.write_str("the entries of the snapshot contradict each other"),
-        }
-    }
-}
-
-impl std::error::Error for InvalidSnapshot {}
 
 /// One entry of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -157,43 +147,29 @@ fn encode(rows: &[Row]) -> Vec<u8> {
 
 /// Bytes after the entries are covered by the checksum and otherwise ignored.
 fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
-    let mut fields = Fields(bytes);
-    let version = i16::from_be_bytes(fields.take()?);
+    let mut reader = Reader::new(bytes);
+    let version = reader.i16().ok_or(InvalidSnapshot::Short)?;
     if version != VERSION {
         return Err(InvalidSnapshot::Version(version));
     }
-    let crc = u32::from_be_bytes(fields.take()?);
-    if crc32c::crc32c(fields.0) != crc {
+    let crc = u32::from_be_bytes(reader.array().ok_or(InvalidSnapshot::Short)?);
+    if crc32c::crc32c(reader.rest()) != crc {
         return Err(InvalidSnapshot::Checksum);
     }
-    let count = usize::try_from(i32::from_be_bytes(fields.take()?)).map_err(|_| InvalidSnapshot::Contents)?;
-    if fields.0.len() < count.saturating_mul(ENTRY_BYTES) {
-        return Err(InvalidSnapshot::Short);
-    }
-    (0..count).map(|_| fields.row()).collect()
+    let count = usize::try_from(reader.i32().ok_or(InvalidSnapshot::Short)?).map_err(|_| InvalidSnapshot::Contents)?;
+    (0..count).map(|_| read_row(&mut reader).ok_or(InvalidSnapshot::Short)).collect()
 }
 
-/// A cursor over big-endian fields.
-struct Fields<'a>(&'a [u8]);
-
-impl Fields<'_> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], InvalidSnapshot> {
-        let (front, rest) = self.0.split_first_chunk().ok_or(InvalidSnapshot::Short)?;
-        self.0 = rest;
-        Ok(*front)
-    }
-
-    fn row(&mut self) -> Result<Row, InvalidSnapshot> {
-        Ok(Row {
-            producer: Producer { id: i64::from_be_bytes(self.take()?), epoch: Epoch::from_be_bytes(self.take()?) },
-            last_sequence: i32::from_be_bytes(self.take()?),
-            last_offset: i64::from_be_bytes(self.take()?),
-            offset_delta: i32::from_be_bytes(self.take()?),
-            timestamp: i64::from_be_bytes(self.take()?),
-            coordinator_epoch: i32::from_be_bytes(self.take()?),
-            first_offset: i64::from_be_bytes(self.take()?),
-        })
-    }
+fn read_row(reader: &mut Reader<'_>) -> Option<Row> {
+    Some(Row {
+        producer: Producer { id: reader.i64()?, epoch: reader.i16()? },
+        last_sequence: reader.i32()?,
+        last_offset: reader.i64()?,
+        offset_delta: reader.i32()?,
+        timestamp: reader.i64()?,
+        coordinator_epoch: reader.i32()?,
+        first_offset: reader.i64()?,
+    })
 }
 
 #[cfg(test)]

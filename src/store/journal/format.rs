@@ -3,6 +3,7 @@
 use bytes::{Buf, BufMut};
 
 use crate::engine::PartitionId;
+use crate::engine::fields::Reader;
 use crate::store::log::LogPosition;
 
 /// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
@@ -70,14 +71,15 @@ impl<B: AsRef<[u8]>> Entry<B> {
 
 /// Takes one entry from the front of a group's content.
 pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>> {
-    let (kind, length) = (content.try_get_u8().ok()?, content.try_get_u32().ok()?);
-    let mut body = content.split_off(..length as usize)?;
+    let mut reader = Reader::new(content);
+    let (kind, mut body) = (reader.u8()?, Reader::new(reader.blob()?));
+    *content = reader.rest();
     match kind {
-        ROWS => Some(Entry::Rows(body)),
+        ROWS => Some(Entry::Rows(body.rest())),
         LOG => {
-            let (part, base) = (PartitionId(body.try_get_i64().ok()?), body.try_get_i64().ok()?);
-            let end = LogPosition { base, pos: body.try_get_u64().ok()?, offset: body.try_get_i64().ok()? };
-            (body.len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body })
+            let (part, base) = (PartitionId(body.i64()?), body.i64()?);
+            let end = LogPosition { base, pos: body.u64()?, offset: body.i64()? };
+            (body.rest().len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body.rest() })
         }
         _ => None,
     }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::bytes::{BodyReader, BodyWriter};
 use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
 use crate::engine::coordinator::offsets::StoredOffset;
+use crate::engine::fields::{Reader, Writer};
 use crate::engine::group::GroupOverrides;
 use crate::engine::group::share::WindowRow;
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
@@ -37,25 +37,25 @@ fn outcome(byte: u8) -> Option<Outcome> {
 
 /// Encodes a share group's progress in a partition. A run that is done has -1 deliveries.
 pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
-    let mut out = BodyWriter::new(WINDOW);
-    out.long(window.at_wall_ms).long(window.end).count(window.runs.len());
+    let mut out = Writer::versioned(WINDOW);
+    out.i64(window.at_wall_ms).i64(window.end).count(window.runs.len());
     for (first, deliveries) in &window.runs {
-        out.long(*first).short(deliveries.unwrap_or(-1));
+        out.i64(*first).i16(deliveries.unwrap_or(-1));
     }
     out.finish()
 }
 
 pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
-    let mut from = BodyReader::new(body, WINDOW)?;
-    let (at_wall_ms, end, count) = (from.long()?, from.long()?, from.count()?);
-    let run = |_| Some((from.long()?, Some(from.short()?).filter(|deliveries| *deliveries >= 0)));
+    let mut from = Reader::versioned(body, WINDOW)?;
+    let (at_wall_ms, end, count) = (from.i64()?, from.i64()?, from.count()?);
+    let run = |_| Some((from.i64()?, Some(from.i16()?).filter(|deliveries| *deliveries >= 0)));
     let runs: Vec<_> = (0..count).map(run).collect::<Option<_>>()?;
     let bounds = [-1].into_iter().chain(runs.iter().map(|(first, _)| *first)).chain([end]);
     bounds.is_sorted_by(|one, next| one < next).then_some(WindowRow { runs, end, at_wall_ms })
 }
 
 pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
-    let mut out = BodyWriter::new(GROUP_CONFIGS);
+    let mut out = Writer::versioned(GROUP_CONFIGS);
     out.count(configs.configs().len());
     for (key, value) in configs.configs() {
         out.text(key).text(value);
@@ -64,24 +64,24 @@ pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
 }
 
 pub(super) fn group_configs(body: &[u8]) -> Option<GroupOverrides> {
-    let mut from = BodyReader::new(body, GROUP_CONFIGS)?;
+    let mut from = Reader::versioned(body, GROUP_CONFIGS)?;
     (0..from.count()?)
-        .map(|_| Some((from.text()?, from.text()?)))
+        .map(|_| Some((from.text()?.to_owned(), from.text()?.to_owned())))
         .collect::<Option<_>>()
         .map(GroupOverrides::from_stored)
 }
 
 /// Encodes the state of a transactional id. Its staged offsets are separate rows.
 pub(super) fn txn_bytes(txn: &Txn) -> Vec<u8> {
-    let mut out = BodyWriter::new(TXN);
-    out.long(txn.producer.id).short(txn.producer.epoch).short(txn.last_epoch).long(txn.previous_producer_id);
-    out.int(txn.timeout_ms).long(txn.updated_wall_ms);
+    let mut out = Writer::versioned(TXN);
+    out.i64(txn.producer.id).i16(txn.producer.epoch).i16(txn.last_epoch).i64(txn.previous_producer_id);
+    out.i32(txn.timeout_ms).i64(txn.updated_wall_ms);
     match &txn.state {
-        TxnState::Empty => out.byte(0),
+        TxnState::Empty => out.u8(0),
         TxnState::Ongoing(ongoing) => {
-            out.byte(1).ulong(ongoing.number).long(ongoing.started_wall_ms).count(ongoing.parts.len());
+            out.u8(1).u64(ongoing.number).i64(ongoing.started_wall_ms).count(ongoing.parts.len());
             for part in ongoing.parts.iter() {
-                out.long(part.0);
+                out.i64(part.0);
             }
             out.count(ongoing.groups.len());
             for group in ongoing.groups.iter() {
@@ -89,30 +89,30 @@ pub(super) fn txn_bytes(txn: &Txn) -> Vec<u8> {
             }
             &mut out
         }
-        TxnState::Ended { outcome, started_wall_ms } => out.byte(2).byte(outcome_byte(*outcome)).long(*started_wall_ms),
+        TxnState::Ended { outcome, started_wall_ms } => out.u8(2).u8(outcome_byte(*outcome)).i64(*started_wall_ms),
     };
     out.finish()
 }
 
 pub(super) fn txn(body: &[u8]) -> Option<Txn> {
-    let mut from = BodyReader::new(body, TXN)?;
-    let producer = Producer { id: from.long()?, epoch: from.short()? };
-    let (last_epoch, previous_producer_id) = (from.short()?, from.long()?);
-    let (timeout_ms, updated_wall_ms) = (from.int()?, from.long()?);
-    let state = match from.byte()? {
+    let mut from = Reader::versioned(body, TXN)?;
+    let producer = Producer { id: from.i64()?, epoch: from.i16()? };
+    let (last_epoch, previous_producer_id) = (from.i16()?, from.i64()?);
+    let (timeout_ms, updated_wall_ms) = (from.i32()?, from.i64()?);
+    let state = match from.u8()? {
         0 => TxnState::Empty,
         1 => TxnState::Ongoing(ongoing(&mut from)?),
-        2 => TxnState::Ended { outcome: outcome(from.byte()?)?, started_wall_ms: from.long()? },
+        2 => TxnState::Ended { outcome: outcome(from.u8()?)?, started_wall_ms: from.i64()? },
         _ => return None,
     };
     Some(Txn { producer, last_epoch, previous_producer_id, timeout_ms, state, updated_wall_ms })
 }
 
-fn ongoing(from: &mut BodyReader<'_>) -> Option<Ongoing> {
-    let (number, started_wall_ms) = (from.ulong()?, from.long()?);
+fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
+    let (number, started_wall_ms) = (from.u64()?, from.i64()?);
     let mut parts = BTreeSet::new();
     for _ in 0..from.count()? {
-        parts.insert(PartitionId(from.long()?));
+        parts.insert(PartitionId(from.i64()?));
     }
     let mut groups = BTreeSet::new();
     for _ in 0..from.count()? {
@@ -128,96 +128,96 @@ fn ongoing(from: &mut BodyReader<'_>) -> Option<Ongoing> {
     })
 }
 
-fn put_position(out: &mut BodyWriter, position: &ConsumerOffset) {
-    out.long(position.offset).int(position.leader_epoch).text(&position.metadata);
+fn put_position(out: &mut Writer, position: &ConsumerOffset) {
+    out.i64(position.offset).i32(position.leader_epoch).text(&position.metadata);
 }
 
-fn position(from: &mut BodyReader<'_>) -> Option<ConsumerOffset> {
-    Some(ConsumerOffset { offset: from.long()?, leader_epoch: from.int()?, metadata: from.text()? })
+fn position(from: &mut Reader<'_>) -> Option<ConsumerOffset> {
+    Some(ConsumerOffset { offset: from.i64()?, leader_epoch: from.i32()?, metadata: from.text()?.to_owned() })
 }
 
 pub(super) fn staged_bytes(staged: &StagedOffset) -> Vec<u8> {
-    let mut out = BodyWriter::new(STAGED);
-    out.ulong(staged.order);
+    let mut out = Writer::versioned(STAGED);
+    out.u64(staged.order);
     put_position(&mut out, &staged.position);
     out.finish()
 }
 
 pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
-    let mut from = BodyReader::new(body, STAGED)?;
-    Some(StagedOffset { order: from.ulong()?, position: position(&mut from)? })
+    let mut from = Reader::versioned(body, STAGED)?;
+    Some(StagedOffset { order: from.u64()?, position: position(&mut from)? })
 }
 
 pub(super) fn committed_bytes(committed: &StoredOffset) -> Vec<u8> {
-    let mut out = BodyWriter::new(COMMITTED);
-    out.ulong(committed.order).long(committed.at_wall_ms).long(committed.expires_wall_ms.unwrap_or(-1));
+    let mut out = Writer::versioned(COMMITTED);
+    out.u64(committed.order).i64(committed.at_wall_ms).i64(committed.expires_wall_ms.unwrap_or(-1));
     put_position(&mut out, &committed.position);
     out.finish()
 }
 
 pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
-    let mut from = BodyReader::new(body, COMMITTED)?;
-    let (order, at_wall_ms, expires) = (from.ulong()?, from.long()?, from.long()?);
+    let mut from = Reader::versioned(body, COMMITTED)?;
+    let (order, at_wall_ms, expires) = (from.u64()?, from.i64()?, from.i64()?);
     let expires_wall_ms = (expires >= 0).then_some(expires);
     Some(StoredOffset { order, at_wall_ms, expires_wall_ms, position: position(&mut from)? })
 }
 
 pub(super) fn pending_markers_bytes(markers: &PendingMarkers) -> Vec<u8> {
-    let mut out = BodyWriter::new(PENDING_MARKERS);
-    out.text(markers.id.as_str()).ulong(markers.number).long(markers.marker.id).short(markers.marker.epoch);
-    out.byte(outcome_byte(markers.outcome)).count(markers.parts.len());
+    let mut out = Writer::versioned(PENDING_MARKERS);
+    out.text(markers.id.as_str()).u64(markers.number).i64(markers.marker.id).i16(markers.marker.epoch);
+    out.u8(outcome_byte(markers.outcome)).count(markers.parts.len());
     for (part, state) in &markers.parts {
-        out.long(part.0).long(state.sealed_end);
+        out.i64(part.0).i64(state.sealed_end);
     }
     // This field comes last because older releases stop reading after the list.
-    out.long(markers.decided_wall_ms);
+    out.i64(markers.decided_wall_ms);
     out.finish()
 }
 
 pub(super) fn pending_markers(body: &[u8]) -> Option<PendingMarkers> {
-    let mut from = BodyReader::new(body, PENDING_MARKERS)?;
-    let (id, number) = (TransactionalId::from(from.text()?), from.ulong()?);
-    let marker = Producer { id: from.long()?, epoch: from.short()? };
-    let outcome = outcome(from.byte()?)?;
+    let mut from = Reader::versioned(body, PENDING_MARKERS)?;
+    let (id, number) = (TransactionalId::from(from.text()?), from.u64()?);
+    let marker = Producer { id: from.i64()?, epoch: from.i16()? };
+    let outcome = outcome(from.u8()?)?;
     let mut parts = BTreeMap::new();
     for _ in 0..from.count()? {
-        let part = PartitionId(from.long()?);
+        let part = PartitionId(from.i64()?);
         parts.insert(
             part,
-            PendingMarker { sealed_end: from.long()?, state: MarkerState::Due { at_mono_ms: 0, tries: 0 } },
+            PendingMarker { sealed_end: from.i64()?, state: MarkerState::Due { at_mono_ms: 0, tries: 0 } },
         );
     }
-    let decided_wall_ms = if from.is_empty() { -1 } else { from.long()? };
+    let decided_wall_ms = if from.is_empty() { -1 } else { from.i64()? };
     Some(PendingMarkers { id, number, marker, outcome, parts, offsets: Vec::new(), since_mono_ms: 0, decided_wall_ms })
 }
 
-fn put_client(out: &mut BodyWriter, client: &TxnClient) {
-    out.byte(u8::from(client.client_id.is_some())).text(client.client_id.as_deref().unwrap_or_default());
+fn put_client(out: &mut Writer, client: &TxnClient) {
+    out.u8(u8::from(client.client_id.is_some())).text(client.client_id.as_deref().unwrap_or_default());
     out.text(&client.address);
 }
 
-fn named_client(from: &mut BodyReader<'_>) -> Option<TxnClient> {
-    let (has_name, name) = (from.byte()? == 1, from.text()?);
-    Some(TxnClient { client_id: has_name.then_some(name), address: from.text()? })
+fn named_client(from: &mut Reader<'_>) -> Option<TxnClient> {
+    let (has_name, name) = (from.u8()? == 1, from.text()?);
+    Some(TxnClient { client_id: has_name.then(|| name.to_owned()), address: from.text()?.to_owned() })
 }
 
 pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
-    let mut out = BodyWriter::new(CLIENT);
+    let mut out = Writer::versioned(CLIENT);
     put_client(&mut out, &last.client);
-    out.long(last.seen_wall_ms).byte(u8::from(last.owns_id)).byte(u8::from(last.takeover.is_some()));
+    out.i64(last.seen_wall_ms).u8(u8::from(last.owns_id)).u8(u8::from(last.takeover.is_some()));
     if let Some(takeover) = &last.takeover {
         put_client(&mut out, &takeover.from);
-        out.long(takeover.at_wall_ms);
+        out.i64(takeover.at_wall_ms);
     }
     out.finish()
 }
 
 pub(super) fn client(body: &[u8]) -> Option<LastClient> {
-    let mut from = BodyReader::new(body, CLIENT)?;
+    let mut from = Reader::versioned(body, CLIENT)?;
     let client = Arc::new(named_client(&mut from)?);
-    let (seen_wall_ms, owns_id, has_takeover) = (from.long()?, from.byte()? == 1, from.byte()? == 1);
+    let (seen_wall_ms, owns_id, has_takeover) = (from.i64()?, from.u8()? == 1, from.u8()? == 1);
     let takeover = if has_takeover {
-        Some(Arc::new(IdTakeover { from: named_client(&mut from)?, at_wall_ms: from.long()? }))
+        Some(Arc::new(IdTakeover { from: named_client(&mut from)?, at_wall_ms: from.i64()? }))
     } else {
         None
     };

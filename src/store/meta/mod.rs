@@ -7,7 +7,6 @@
 mod access;
 mod body;
 mod boot;
-mod bytes;
 mod checksum;
 mod copied;
 mod failure;

@@ -6,9 +6,9 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
 use super::body;
-use super::bytes::{BodyReader, BodyWriter};
 use super::checksum::{Checksum, Selection};
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use crate::engine::fields::{Reader, Writer};
 
 const VERSION: u8 = 1;
 
@@ -87,8 +87,8 @@ const SQL: [(Changed, &str); 24] = [
 
 /// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
-    let mut out = BodyWriter::new(VERSION);
-    out.ulong(number);
+    let mut out = Writer::versioned(VERSION);
+    out.u64(number);
     rows.unstaged().for_each(|id| add(&mut out, Statement::Unstage, &[id.as_str().into()]));
     for (key, value) in rows.changes() {
         match value {
@@ -101,15 +101,15 @@ pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
 
 /// The number of an encoded commit.
 pub(super) fn number(commit: &[u8]) -> Option<u64> {
-    BodyReader::new(commit, VERSION)?.ulong()
+    Reader::versioned(commit, VERSION)?.u64()
 }
 
 /// Runs an encoded commit inside the caller's transaction.
 pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -> Result<(), Error> {
-    let mut from = BodyReader::new(commit, VERSION).ok_or(Error::InvalidQuery)?;
-    from.ulong();
+    let mut from = Reader::versioned(commit, VERSION).ok_or(Error::InvalidQuery)?;
+    from.u64();
     let mut values = Vec::new();
-    while let Some(statement) = from.byte() {
+    while let Some(statement) = from.u8() {
         let ((table, query), sql) = SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?;
         let mut statement = db.prepare_cached(sql)?;
         values.clear();
@@ -123,30 +123,30 @@ pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -
     Ok(())
 }
 
-fn add(out: &mut BodyWriter, statement: Statement, values: &[ValueRef<'_>]) {
-    out.byte(statement as u8);
+fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
+    out.u8(statement as u8);
     for value in values {
         match *value {
             // No column holds a real number.
-            Null | ValueRef::Real(_) => out.byte(0),
-            Integer(number) => out.byte(1).long(number),
-            ValueRef::Text(text) => out.byte(2).blob(text),
-            Blob(bytes) => out.byte(3).blob(bytes),
+            Null | ValueRef::Real(_) => out.u8(0),
+            Integer(number) => out.u8(1).i64(number),
+            ValueRef::Text(text) => out.u8(2).blob(text),
+            Blob(bytes) => out.u8(3).blob(bytes),
         };
     }
 }
 
-fn value<'a>(from: &mut BodyReader<'a>) -> Option<ValueRef<'a>> {
-    match from.byte()? {
+fn value<'a>(from: &mut Reader<'a>) -> Option<ValueRef<'a>> {
+    match from.u8()? {
         0 => Some(Null),
-        1 => from.long().map(Integer),
+        1 => from.i64().map(Integer),
         2 => from.blob().map(ValueRef::Text),
         3 => from.blob().map(Blob),
         _ => None,
     }
 }
 
-fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error> {
+fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
     match (key, value) {
         (RowKey::IdCounters, RowValue::IdCounters(marks)) => {
             add(out, Statement::Marks, &[Integer(marks.producer_ids_end), Integer(marks.next_part)])
@@ -197,7 +197,7 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
     Ok(())
 }
 
-fn put_part(out: &mut BodyWriter, part: i64, row: &PartitionRow) {
+fn put_part(out: &mut Writer, part: i64, row: &PartitionRow) {
     let columns = [
         Integer(part),
         Blob(&row.topic.0),
@@ -211,7 +211,7 @@ fn put_part(out: &mut BodyWriter, part: i64, row: &PartitionRow) {
     add(out, Statement::PutPart, &[columns.as_slice(), &point].concat());
 }
 
-fn remove(out: &mut BodyWriter, key: &RowKey) {
+fn remove(out: &mut Writer, key: &RowKey) {
     match key {
         RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
         RowKey::Part(part) => add(out, Statement::DropPart, &[Integer(part.0)]),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::{MAX_NAMES, TopicParts};
 use crate::engine::catalog::Catalog;
+use crate::engine::fields::Reader;
 use crate::engine::{PartitionId, TopicName};
 
 /// The newest version of both formats.
@@ -24,14 +25,14 @@ pub(super) struct EmbeddedSubscription {
 
 /// Parses the metadata of a member's first protocol. Some clients end it before the fields that its version has.
 pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> Option<EmbeddedSubscription> {
-    let mut reader = Reader(&protocols.first()?.1);
+    let mut reader = Reader::new(&protocols.first()?.1);
     let version = reader.i16().filter(|version| *version >= 0)?;
     let count = reader.count().filter(|count| *count <= MAX_NAMES)?;
-    let names = (0..count).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?;
-    reader.user_data()?;
-    let has_owned = version >= 1 && !reader.0.is_empty();
-    let owned = if has_owned { reader.parts(catalog)? } else { BTreeSet::new() };
-    let rack = if version >= 3 { reader.i32().and_then(|_generation| reader.text()) } else { None };
+    let names = (0..count).map(|_| reader.short_text().map(TopicName::from)).collect::<Option<_>>()?;
+    user_data(&mut reader)?;
+    let has_owned = version >= 1 && !reader.is_empty();
+    let owned = if has_owned { parts(&mut reader, catalog)? } else { BTreeSet::new() };
+    let rack = if version >= 3 { reader.i32().and_then(|_generation| reader.short_text()) } else { None };
     Some(EmbeddedSubscription { names, owned, rack: rack.filter(|rack| !rack.is_empty()).map(str::to_owned) })
 }
 
@@ -45,16 +46,16 @@ pub(super) fn assignment(
     if bytes.is_empty() {
         return Some(BTreeSet::new());
     }
-    let mut reader = Reader(bytes);
+    let mut reader = Reader::new(bytes);
     reader.i16()?;
-    let parts = reader.parts(catalog)?;
+    let parts = parts(&mut reader, catalog)?;
     let needs_no_data = protocols.iter().all(|(name, _)| name == COOPERATIVE_STICKY);
-    (reader.user_data()?.is_empty() || needs_no_data).then_some(parts)
+    (user_data(&mut reader)?.is_empty() || needs_no_data).then_some(parts)
 }
 
 /// Encodes an assignment in the version of the member's own metadata.
 pub(super) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Bytes)]) -> Bytes {
-    let version = protocols.first().and_then(|(_, metadata)| Reader(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
+    let version = protocols.first().and_then(|(_, metadata)| Reader::new(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
     let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
     let mut out = version.to_be_bytes().to_vec();
     out.extend(count(topics.len()));
@@ -70,49 +71,24 @@ pub(super) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Byt
     out.into()
 }
 
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        self.0.split_off(..length)
+/// Null and absent user data count as empty.
+fn user_data<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
+    if reader.is_empty() {
+        return Some(&[]);
     }
+    let length = usize::try_from(reader.i32()?).unwrap_or(0);
+    reader.take(length)
+}
 
-    fn i16(&mut self) -> Option<i16> {
-        self.take(2)?.first_chunk().copied().map(i16::from_be_bytes)
-    }
-
-    fn i32(&mut self) -> Option<i32> {
-        self.take(4)?.first_chunk().copied().map(i32::from_be_bytes)
-    }
-
-    fn count(&mut self) -> Option<usize> {
-        usize::try_from(self.i32()?).ok()
-    }
-
-    fn text(&mut self) -> Option<&'a str> {
-        let length = usize::try_from(self.i16()?).ok()?;
-        std::str::from_utf8(self.take(length)?).ok()
-    }
-
-    /// Null and absent user data count as empty.
-    fn user_data(&mut self) -> Option<&'a [u8]> {
-        if self.0.is_empty() {
-            return Some(&[]);
+/// Reads topics with their partition numbers, and leaves out those that do not exist.
+fn parts(reader: &mut Reader<'_>, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
+    let mut parts = BTreeSet::new();
+    for _ in 0..reader.count()? {
+        let topic = catalog.topic(reader.short_text()?);
+        for _ in 0..reader.count()? {
+            let index = reader.i32()?;
+            parts.extend(topic.and_then(|topic| topic.part(index)));
         }
-        let length = usize::try_from(self.i32()?).unwrap_or(0);
-        self.take(length)
     }
-
-    /// Reads topics with their partition numbers, and leaves out those that do not exist.
-    fn parts(&mut self, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
-        let mut parts = BTreeSet::new();
-        for _ in 0..self.count()? {
-            let topic = catalog.topic(self.text()?);
-            for _ in 0..self.count()? {
-                let index = self.i32()?;
-                parts.extend(topic.and_then(|topic| topic.part(index)));
-            }
-        }
-        Some(parts)
-    }
+    Some(parts)
 }

@@ -21,7 +21,8 @@ use super::liveness::Presence;
 use super::member::{ConsumerMember, Held, MemberProtocol, Subscribed};
 use super::{Assignor, ConsumerGroup};
 use crate::engine::catalog::Catalog;
-use crate::engine::group::row::{Reader, put_bytes, put_count, put_option, put_protocols};
+use crate::engine::fields::{Reader, Writer};
+use crate::engine::group::row::{protocols, put_protocols};
 use crate::engine::group::{GroupRow, RowState};
 use crate::engine::{InstanceId, MemberId, Now, PartitionId, TopicName};
 
@@ -52,7 +53,7 @@ impl ConsumerGroup {
         let mut rows = Vec::new();
         let epoch = after.map(Self::epoch);
         if before.map(Self::epoch) != epoch {
-            let head = |epoch: i32| [VERSION, HEAD].into_iter().chain(epoch.to_be_bytes()).collect();
+            let head = |epoch: i32| Writer::versioned(VERSION).u8(HEAD).i32(epoch).finish();
             rows.push((MemberId::from(""), epoch.map(head)));
         }
         let none = Arc::default();
@@ -91,61 +92,52 @@ impl ConsumerGroup {
 }
 
 fn encode(member: &ConsumerMember) -> Vec<u8> {
-    let mut out = vec![VERSION];
+    let mut out = Writer::versioned(VERSION);
     match &member.protocol {
         MemberProtocol::Consumer { assignor } => {
-            out.push(CONSUMER_MEMBER);
-            put_option(&mut out, assignor.map(Assignor::name));
+            out.u8(CONSUMER_MEMBER).optional_text(assignor.map(Assignor::name));
         }
-        MemberProtocol::Classic { protocols } => {
-            out.push(CLASSIC_MEMBER);
-            put_protocols(&mut out, protocols);
-        }
+        MemberProtocol::Classic { protocols } => put_protocols(out.u8(CLASSIC_MEMBER), protocols),
     }
-    put_option(&mut out, member.instance.as_ref().map(InstanceId::as_str));
-    put_option(&mut out, member.rack.as_deref());
-    put_bytes(&mut out, member.client_id.as_bytes());
-    put_bytes(&mut out, member.client_host.as_bytes());
-    out.extend(member.session_timeout_ms.to_be_bytes());
-    out.extend(member.rebalance_timeout_ms.to_be_bytes());
-    put_count(&mut out, member.subscribed.names.len());
+    out.optional_text(member.instance.as_ref().map(InstanceId::as_str)).optional_text(member.rack.as_deref());
+    out.text(&member.client_id).text(&member.client_host);
+    out.i32(member.session_timeout_ms).i32(member.rebalance_timeout_ms).count(member.subscribed.names.len());
     for name in &member.subscribed.names {
-        put_bytes(&mut out, name.as_str().as_bytes());
+        out.text(name.as_str());
     }
-    put_option(&mut out, member.subscribed.pattern.as_deref());
-    out.extend(member.epoch.to_be_bytes());
-    out.extend(member.previous_epoch.to_be_bytes());
+    out.optional_text(member.subscribed.pattern.as_deref()).i32(member.epoch).i32(member.previous_epoch);
     for held in [&member.assigned, &member.revoking] {
-        put_count(&mut out, held.len());
+        out.count(held.len());
         for (part, epoch) in held {
-            out.extend(part.0.to_be_bytes());
-            out.extend(epoch.to_be_bytes());
+            out.i64(part.0).i32(*epoch);
         }
     }
-    put_count(&mut out, member.target.len());
-    out.extend(member.target.iter().flat_map(|part| part.0.to_be_bytes()));
-    out
+    out.count(member.target.len());
+    for part in &member.target {
+        out.i64(part.0);
+    }
+    out.finish()
 }
 
 impl MemberRow {
     /// Returns `None` if the bytes are damaged.
     pub fn decode(id: MemberId, bytes: &[u8]) -> Option<Self> {
-        let mut reader = Reader(bytes);
+        let mut reader = Reader::new(bytes);
         let content = match (reader.u8()?, reader.u8()?, id.is_empty()) {
             (VERSION, HEAD, true) => Content::Head { epoch: reader.i32()? },
             (VERSION, CONSUMER_MEMBER, false) => {
-                let assignor = match reader.option()? {
+                let assignor = match reader.optional_text()? {
                     Some(name) => Some(Assignor::named(name)?),
                     None => None,
                 };
                 member(id, MemberProtocol::Consumer { assignor }, &mut reader)?
             }
             (VERSION, CLASSIC_MEMBER, false) => {
-                member(id, MemberProtocol::Classic { protocols: reader.protocols()? }, &mut reader)?
+                member(id, MemberProtocol::Classic { protocols: protocols(&mut reader)? }, &mut reader)?
             }
             _ => return None,
         };
-        reader.0.is_empty().then_some(Self(content))
+        reader.is_empty().then_some(Self(content))
     }
 
     /// Returns the member id in the row's key.
@@ -161,29 +153,25 @@ fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Op
     Some(Content::Member(Box::new(ConsumerMember {
         id,
         protocol,
-        instance: reader.option()?.map(InstanceId::from),
-        rack: reader.option()?.map(str::to_owned),
+        instance: reader.optional_text()?.map(InstanceId::from),
+        rack: reader.optional_text()?.map(str::to_owned),
         client_id: reader.text()?.to_owned(),
         client_host: reader.text()?.to_owned(),
         session_timeout_ms: reader.i32()?,
         rebalance_timeout_ms: reader.i32()?,
         subscribed: Arc::new(Subscribed {
             names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
-            pattern: reader.option()?.map(Arc::from),
+            pattern: reader.optional_text()?.map(Arc::from),
             matched: BTreeSet::new(),
         }),
         epoch: reader.i32()?,
         previous_epoch: reader.i32()?,
         assigned: held(reader)?,
         revoking: held(reader)?,
-        target: (0..reader.count()?).map(|_| part(reader)).collect::<Option<_>>()?,
+        target: (0..reader.count()?).map(|_| reader.i64().map(PartitionId)).collect::<Option<_>>()?,
     })))
 }
 
 fn held(reader: &mut Reader<'_>) -> Option<Held> {
-    (0..reader.count()?).map(|_| Some((part(reader)?, reader.i32()?))).collect()
-}
-
-fn part(reader: &mut Reader<'_>) -> Option<PartitionId> {
-    reader.array().map(i64::from_be_bytes).map(PartitionId)
+    (0..reader.count()?).map(|_| Some((PartitionId(reader.i64()?), reader.i32()?))).collect()
 }
