@@ -157,14 +157,10 @@ pub(super) fn from_toml(path: &Path, text: &str, origin: &Origin) -> Result<Vec<
 fn flatten(prefix: &str, dict: Dict, leaves: &mut Vec<(String, Value)>) {
     for (name, value) in dict {
         let key = if prefix.is_empty() { name } else { format!("{prefix}.{name}") };
-        match value {
-            Value::Dict(_, inner) => flatten(&key, inner, leaves),
-            Value::String(..)
-            | Value::Char(..)
-            | Value::Bool(..)
-            | Value::Num(..)
-            | Value::Empty(..)
-            | Value::Array(..) => leaves.push((key, value)),
+        if let Value::Dict(_, inner) = value {
+            flatten(&key, inner, leaves);
+        } else {
+            leaves.push((key, value));
         }
     }
 }

@@ -217,76 +217,11 @@ impl Api {
 
     /// Whether this version supports PRODUCER_FENCED (KIP-588). Older versions, and all versions of Produce and
     /// TxnOffsetCommit, get INVALID_PRODUCER_EPOCH instead (T-116, T-243, T-251, T-361).
-    #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
     pub const fn knows_producer_fenced(self, version: i16) -> bool {
-        match self {
-            Self::InitProducerId => version >= 4,
-            Self::AddPartitionsToTxn | Self::AddOffsetsToTxn | Self::EndTxn => version >= 2,
-            Self::Produce
-            | Self::Fetch
-            | Self::ListOffsets
-            | Self::Metadata
-            | Self::OffsetCommit
-            | Self::OffsetFetch
-            | Self::FindCoordinator
-            | Self::JoinGroup
-            | Self::Heartbeat
-            | Self::LeaveGroup
-            | Self::SyncGroup
-            | Self::DescribeGroups
-            | Self::ListGroups
-            | Self::SaslHandshake
-            | Self::ApiVersions
-            | Self::CreateTopics
-            | Self::DeleteTopics
-            | Self::DeleteRecords
-            | Self::OffsetForLeaderEpoch
-            | Self::WriteTxnMarkers
-            | Self::TxnOffsetCommit
-            | Self::DescribeAcls
-            | Self::CreateAcls
-            | Self::DeleteAcls
-            | Self::DescribeConfigs
-            | Self::AlterConfigs
-            | Self::AlterReplicaLogDirs
-            | Self::DescribeLogDirs
-            | Self::SaslAuthenticate
-            | Self::CreatePartitions
-            | Self::CreateDelegationToken
-            | Self::RenewDelegationToken
-            | Self::ExpireDelegationToken
-            | Self::DescribeDelegationToken
-            | Self::DeleteGroups
-            | Self::ElectLeaders
-            | Self::IncrementalAlterConfigs
-            | Self::AlterPartitionReassignments
-            | Self::ListPartitionReassignments
-            | Self::OffsetDelete
-            | Self::DescribeClientQuotas
-            | Self::AlterClientQuotas
-            | Self::GetTelemetrySubscriptions
-            | Self::PushTelemetry
-            | Self::DescribeUserScramCredentials
-            | Self::AlterUserScramCredentials
-            | Self::DescribeQuorum
-            | Self::UpdateFeatures
-            | Self::DescribeCluster
-            | Self::DescribeProducers
-            | Self::UnregisterBroker
-            | Self::DescribeTransactions
-            | Self::ListTransactions
-            | Self::ConsumerGroupHeartbeat
-            | Self::ConsumerGroupDescribe
-            | Self::ListConfigResources
-            | Self::DescribeTopicPartitions
-            | Self::ShareGroupHeartbeat
-            | Self::ShareGroupDescribe
-            | Self::ShareFetch
-            | Self::ShareAcknowledge
-            | Self::DescribeShareGroupOffsets
-            | Self::AlterShareGroupOffsets
-            | Self::DeleteShareGroupOffsets => false,
-        }
+        matches!(
+            (self, version),
+            (Self::InitProducerId, 4..) | (Self::AddPartitionsToTxn | Self::AddOffsetsToTxn | Self::EndTxn, 2..)
+        )
     }
 }
 

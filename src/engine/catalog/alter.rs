@@ -98,18 +98,10 @@ impl TopicSettings {
 
     /// Returns the effective items of a list config.
     fn list(&self, key: &str, levels: &BrokerLevels) -> Result<Vec<String>, CatalogError> {
-        match known(key)?.check.kind() {
-            ConfigType::List => Ok(list_items(&self.text(key, levels))),
-            ConfigType::Boolean
-            | ConfigType::String
-            | ConfigType::Int
-            | ConfigType::Short
-            | ConfigType::Long
-            | ConfigType::Double
-            | ConfigType::Unknown => {
-                Err(invalid(format!("The config {key} is not a list, so APPEND and SUBTRACT do not apply")))
-            }
+        if known(key)?.check.kind() != ConfigType::List {
+            return Err(invalid(format!("The config {key} is not a list, so APPEND and SUBTRACT do not apply")));
         }
+        Ok(list_items(&self.text(key, levels)))
     }
 }
 

@@ -101,29 +101,13 @@ impl Catalog {
         permit: impl Fn(&str) -> Result<(), CatalogError>,
         defaults: &Defaults,
     ) -> Vec<(String, Result<TopicPlan, CatalogError>)> {
-        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-        for spec in specs {
-            let count = counts.entry(&spec.name).or_default();
-            *count = count.saturating_add(1);
-        }
         let requested = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
         let mut taken = TakenNames::default();
-        let mut results = Vec::new();
-        for spec in specs {
-            let Some(count) = counts.remove(spec.name.as_str()) else {
-                continue;
-            };
-            let result = if requested > MAX_NEW_PARTITIONS {
-                Err(too_many_partitions(requested))
-            } else if count > 1 {
-                Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
-            } else {
-                let planned = self.plan_one(spec, &permit, defaults);
-                planned.and_then(|planned| taken.take(&spec.name, defaults.case).map(|()| planned))
-            };
-            results.push((spec.name.clone(), result));
-        }
-        results
+        let plan = |spec: &CreateTopic| {
+            let planned = self.plan_one(spec, &permit, defaults)?;
+            taken.take(&spec.name, defaults.case).map(|()| planned)
+        };
+        plan_each(specs, |spec| &spec.name, requested, plan)
     }
 
     fn plan_one(
@@ -223,6 +207,31 @@ fn confused(name: &str, existing: &str) -> CatalogError {
 fn collides(name: &str, existing: &str) -> CatalogError {
     let message = format!("Topic '{name}' collides with {existing}: the names differ only in '.' and '_'.");
     CatalogError::new(Refusal::InvalidTopic, message)
+}
+
+/// Returns one result per name, in order of first appearance. A name that appears twice is refused, and all are if the
+/// request asks for too many new partitions.
+pub(super) fn plan_each<S, T>(
+    specs: &[S],
+    name: fn(&S) -> &str,
+    requested_partitions: i64,
+    mut plan: impl FnMut(&S) -> Result<T, CatalogError>,
+) -> Vec<(String, Result<T, CatalogError>)> {
+    let mut is_repeated: BTreeMap<&str, bool> = BTreeMap::new();
+    for spec in specs {
+        is_repeated.entry(name(spec)).and_modify(|is_repeated| *is_repeated = true).or_default();
+    }
+    let mut results = Vec::new();
+    for spec in specs {
+        let result = match is_repeated.remove(name(spec)) {
+            None => continue,
+            Some(_) if requested_partitions > MAX_NEW_PARTITIONS => Err(too_many_partitions(requested_partitions)),
+            Some(true) => Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name.")),
+            Some(false) => plan(spec),
+        };
+        results.push((name(spec).to_owned(), result));
+    }
+    results
 }
 
 pub(super) fn too_many_partitions(requested: i64) -> CatalogError {

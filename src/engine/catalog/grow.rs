@@ -1,9 +1,10 @@
 //! Validates CreatePartitions (M-234) and DeleteTopics (M-232).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::catalog::create::{MAX_NEW_PARTITIONS, check_brokers, no_such_topic, too_many_partitions};
+use crate::engine::catalog::create::{
+    MAX_NEW_PARTITIONS, check_brokers, no_such_topic, plan_each, too_many_partitions,
+};
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, Topic};
 use crate::engine::{PartitionId, Refusal, TopicId};
 
@@ -21,31 +22,13 @@ impl Catalog {
     /// Validates a CreatePartitions request and returns the number of partitions to add per name, in order of first
     /// appearance (M-234). The total has the same limit as in CreateTopics (M-221).
     pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, CatalogError>)> {
-        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-        for spec in specs {
-            let count = counts.entry(&spec.name).or_default();
-            *count = count.saturating_add(1);
-        }
         let added = |spec: &GrowTopic| {
             let current = self.topic(&spec.name)?.partition_count();
             Some(i64::from(spec.count.saturating_sub(current).max(0)))
         };
         let requested = specs.iter().filter_map(added).fold(0, i64::saturating_add);
-        let mut results = Vec::new();
-        for spec in specs {
-            let Some(count) = counts.remove(spec.name.as_str()) else {
-                continue;
-            };
-            let result = if requested > MAX_NEW_PARTITIONS {
-                Err(too_many_partitions(requested))
-            } else if count > 1 {
-                Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
-            } else {
-                self.check_grow(&spec.name, spec.count, spec.assignments.as_deref(), defaults)
-            };
-            results.push((spec.name.clone(), result));
-        }
-        results
+        let plan = |spec: &GrowTopic| self.check_grow(&spec.name, spec.count, spec.assignments.as_deref(), defaults);
+        plan_each(specs, |spec| &spec.name, requested, plan)
     }
 
     /// Validates growing a topic to `count` partitions and returns the number to add.

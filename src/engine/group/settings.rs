@@ -55,21 +55,24 @@ const SESSION_MS: RangeInclusive<i32> = 1_000..=3_600_000;
 const HEARTBEAT_MS: RangeInclusive<i32> = 100..=1_200_000;
 const MAX_VALUE_BYTES: usize = 64;
 
+/// A key whose value is a number in a range, and goes to one field of [`GroupSettings`].
+macro_rules! number {
+    ($name:literal => $field:ident in $range:expr; $doc:literal) => {
+        Key {
+            name: $name,
+            kind: ConfigType::Int,
+            doc: $doc,
+            set: |all, text| within(text, $range).map(|number| all.$field = number),
+            default: |all| all.$field.to_string(),
+        }
+    };
+}
+
 const KEYS: [Key; 9] = [
-    Key {
-        name: "consumer.heartbeat.interval.ms",
-        kind: ConfigType::Int,
-        doc: "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms.",
-        set: |all, text| within(text, HEARTBEAT_MS).map(|ms| all.consumer_heartbeat_interval_ms = ms),
-        default: |all| all.consumer_heartbeat_interval_ms.to_string(),
-    },
-    Key {
-        name: "consumer.session.timeout.ms",
-        kind: ConfigType::Int,
-        doc: "How long a member with group.protocol=consumer may be silent, from 1000 to 3600000 ms.",
-        set: |all, text| within(text, SESSION_MS).map(|ms| all.consumer_session_timeout_ms = ms),
-        default: |all| all.consumer_session_timeout_ms.to_string(),
-    },
+    number!("consumer.heartbeat.interval.ms" => consumer_heartbeat_interval_ms in HEARTBEAT_MS;
+        "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms."),
+    number!("consumer.session.timeout.ms" => consumer_session_timeout_ms in SESSION_MS;
+        "How long a member with group.protocol=consumer may be silent, from 1000 to 3600000 ms."),
     Key {
         name: "share.auto.offset.reset",
         kind: ConfigType::String,
@@ -77,20 +80,10 @@ const KEYS: [Key; 9] = [
         set: |all, text| OffsetReset::parse(text).map(|reset| all.offset_reset = reset),
         default: |_| "latest".to_owned(),
     },
-    Key {
-        name: "share.delivery.count.limit",
-        kind: ConfigType::Int,
-        doc: "How often a record is delivered at most, from 2 to 25.",
-        set: |all, text| within(text, 2..=25).map(|limit| all.delivery_limit = limit),
-        default: |all| all.delivery_limit.to_string(),
-    },
-    Key {
-        name: "share.heartbeat.interval.ms",
-        kind: ConfigType::Int,
-        doc: "How often the members of a share group send a heartbeat, from 100 to 1200000 ms.",
-        set: |all, text| within(text, HEARTBEAT_MS).map(|ms| all.share_heartbeat_interval_ms = ms),
-        default: |all| all.share_heartbeat_interval_ms.to_string(),
-    },
+    number!("share.delivery.count.limit" => delivery_limit in 2..=25;
+        "How often a record is delivered at most, from 2 to 25."),
+    number!("share.heartbeat.interval.ms" => share_heartbeat_interval_ms in HEARTBEAT_MS;
+        "How often the members of a share group send a heartbeat, from 100 to 1200000 ms."),
     Key {
         name: "share.isolation.level",
         kind: ConfigType::String,
@@ -98,27 +91,12 @@ const KEYS: [Key; 9] = [
         set: |all, text| isolation(text).map(|isolation| all.isolation = isolation),
         default: |_| "read_uncommitted".to_owned(),
     },
-    Key {
-        name: "share.partition.max.record.locks",
-        kind: ConfigType::Int,
-        doc: "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 offsets.",
-        set: |all, text| within(text, 100..=10_000).map(|locks| all.max_record_locks = locks),
-        default: |all| all.max_record_locks.to_string(),
-    },
-    Key {
-        name: "share.record.lock.duration.ms",
-        kind: ConfigType::Int,
-        doc: "How long a member has to acknowledge a record, from 1000 to 3600000 ms.",
-        set: |all, text| within(text, SESSION_MS).map(|ms| all.lock_duration_ms = ms),
-        default: |all| all.lock_duration_ms.to_string(),
-    },
-    Key {
-        name: "share.session.timeout.ms",
-        kind: ConfigType::Int,
-        doc: "How long a member of a share group may be silent, from 1000 to 3600000 ms.",
-        set: |all, text| within(text, SESSION_MS).map(|ms| all.share_session_timeout_ms = ms),
-        default: |all| all.share_session_timeout_ms.to_string(),
-    },
+    number!("share.partition.max.record.locks" => max_record_locks in 100..=10_000;
+        "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 offsets."),
+    number!("share.record.lock.duration.ms" => lock_duration_ms in SESSION_MS;
+        "How long a member has to acknowledge a record, from 1000 to 3600000 ms."),
+    number!("share.session.timeout.ms" => share_session_timeout_ms in SESSION_MS;
+        "How long a member of a share group may be silent, from 1000 to 3600000 ms."),
 ];
 
 impl GroupSettings {

@@ -213,14 +213,8 @@ impl PendingMarkers {
 
     /// Returns the markers to request now.
     pub fn due(&self, now_mono_ms: i64) -> impl Iterator<Item = (PartitionId, PendingMarker)> + '_ {
-        self.parts.iter().filter_map(move |(part, marker)| match marker.state {
-            MarkerState::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms => Some((*part, *marker)),
-            MarkerState::Due { .. }
-            | MarkerState::Requested { .. }
-            | MarkerState::Parked
-            | MarkerState::Deferred
-            | MarkerState::Synced => None,
-        })
+        let is_due = move |state| matches!(state, MarkerState::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms);
+        self.parts.iter().filter(move |(_, marker)| is_due(marker.state)).map(|(part, marker)| (*part, *marker))
     }
 
     /// Builds the request for one partition. `redo` means that the marker may already be in its log.
