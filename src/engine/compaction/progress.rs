@@ -7,7 +7,7 @@ use crate::engine::Offset;
 pub struct Progress {
     /// Offsets may be missing between the batches of a segment that begins below this offset, and nowhere else.
     pub gaps_end: Offset,
-    /// No record below this offset is followed by another with its key below this offset. Later records are dirty.
+    /// The log is compacted up to this offset: each key occurs at most once below it. Later records are dirty.
     pub clean_end: Offset,
     /// The offset that the last pass set out to reach. Passes continue until `clean_end` is there.
     pub goal_end: Offset,

@@ -7,7 +7,7 @@ use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, LimitKind};
 use crate::engine::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
-    Surroundings,
+    StepContext,
 };
 use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep};
 use crate::engine::{GroupId, MemberClaim, Now, Refusal};
@@ -30,7 +30,7 @@ impl CoordinatorState {
         let GroupSettings { consumer_session_timeout_ms, consumer_heartbeat_interval_ms, .. } =
             self.group_settings(id, config);
         let config = GroupConfig { consumer_session_timeout_ms, consumer_heartbeat_interval_ms, ..*config };
-        let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, &config, self.surroundings(now));
+        let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, &config, self.step_context(now));
         let Some(step) = step else { return (outcome, GroupEffects::default()) };
         if self.groups.get(id).is_none()
             && let Err(refusal) = self.check_limit(LimitKind::Groups, id.as_str())
@@ -64,8 +64,8 @@ impl CoordinatorState {
     }
 
     /// Groups see the topics as of the last commit, because that is what `revision` counts.
-    pub(super) fn surroundings(&self, now: Now) -> Surroundings<'_> {
-        Surroundings { catalog: &self.catalog, revision: self.revision, now }
+    pub(super) fn step_context(&self, now: Now) -> StepContext<'_> {
+        StepContext { catalog: &self.catalog, revision: self.revision, now }
     }
 
     pub(super) fn apply_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> GroupEffects {

@@ -73,7 +73,7 @@ impl CoordinatorState {
             }
             Some(AnyGroup::Consumer(group)) => match group.vacated(now) {
                 Some(classic) => self.join_vacated(id, classic.join(join, reply, config, now)),
-                None => self.apply_consumer_step(id, group.join(join, reply, config, self.surroundings(now))),
+                None => self.apply_consumer_step(id, group.join(join, reply, config, self.step_context(now))),
             },
             Some(AnyGroup::Share(_)) => {
                 GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into()))
@@ -93,7 +93,7 @@ impl CoordinatorState {
         match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.sync(sync, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.sync(sync, reply, self.surroundings(now)))
+                self.apply_consumer_step(id, group.sync(sync, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, SyncReply::refused(unknown)),
         }
@@ -104,7 +104,7 @@ impl CoordinatorState {
         match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.heartbeat(claim, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.classic_heartbeat(claim, reply, self.surroundings(now)))
+                self.apply_consumer_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
         }
@@ -115,7 +115,7 @@ impl CoordinatorState {
         match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.leave(leaving, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.leave(leaving, reply, self.surroundings(now)))
+                self.apply_consumer_step(id, group.leave(leaving, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => {
                 let unknown = |entry: &LeavingMember| LeaveReply {
@@ -132,7 +132,7 @@ impl CoordinatorState {
         let effects = match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => group.expire(now).map(|step| self.apply_step(id, step)),
             Some(AnyGroup::Consumer(group)) => {
-                group.expire(self.surroundings(now)).map(|step| self.apply_consumer_step(id, step))
+                group.expire(self.step_context(now)).map(|step| self.apply_consumer_step(id, step))
             }
             Some(AnyGroup::Share(group)) => Some(self.apply_share_step(id, group.expire(now))),
             None => None,

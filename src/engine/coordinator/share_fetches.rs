@@ -16,7 +16,7 @@ use crate::engine::{Now, PartitionId, Refusal, ReplyTo};
 
 /// Kafka's default of `group.share.max.share.sessions`.
 const MAX_SESSIONS: usize = 2_000;
-/// The partitions of all sessions together, for each unit of the scale. That many take 1 MB.
+/// All sessions together may hold this many partitions, times `share_limit_factor`. Each takes 8 bytes.
 const SESSION_PARTS: usize = 1 << 17;
 
 /// What a ShareFetch or ShareAcknowledge does before any record is read.
@@ -107,7 +107,7 @@ impl CoordinatorState {
         parts.retain(|part| self.parts.get(part).is_some());
         let others = || self.share_sessions.iter().filter(|(key, _)| **key != request.key);
         let all_parts = others().map(|(_, other)| other.parts.len()).sum::<usize>().saturating_add(parts.len());
-        if others().count() >= MAX_SESSIONS || all_parts > SESSION_PARTS.saturating_mul(self.share_scale()) {
+        if others().count() >= MAX_SESSIONS || all_parts > SESSION_PARTS.saturating_mul(self.share_limit_factor()) {
             return Err(Refusal::ShareSessionLimitReached);
         }
         Ok(ShareSession { parts: parts.into_iter().collect(), ..session })

@@ -8,16 +8,17 @@ use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, LimitKind};
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{
-    Position, ShareGroup, ShareHeartbeat, ShareStep, ShareSurroundings, Window, WindowRow, is_valid_id,
+    Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, is_valid_id,
 };
 use crate::engine::group::{AnyGroup, GroupConfig};
 use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
 
-/// The limit on the [fragments](Window::fragments) of all windows, for each unit of the scale. Each takes about 100 bytes.
+/// All windows together may have this many [fragments](Window::fragments), times `share_limit_factor`. Each takes about
+/// 100 bytes.
 const FRAGMENTS: usize = 1 << 15;
-/// The number of allowed groups for which the limits of share groups rise by one unit. A 64 MB broker allows that many.
-const GROUPS_PER_UNIT: usize = 1 << 14;
-const MAX_UNITS: usize = 8;
+/// `share_limit_factor` is `groups.max_groups` divided by this, which is the default of a broker with 64 MiB.
+const GROUPS_PER_FACTOR: usize = 1 << 14;
+const MAX_FACTOR: usize = 8;
 
 /// How far a share group has come in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,15 +47,15 @@ impl CoordinatorState {
     ) -> Result<(HeartbeatReply, GroupEffects), HeartbeatError> {
         request.check(id.as_str())?;
         let settings = self.group_settings(id, broker);
-        let around = ShareSurroundings { catalog: &self.catalog, settings, max_size: broker.max_size, now };
+        let context = ShareContext { catalog: &self.catalog, settings, max_size: broker.max_size, now };
         // A member of a group that a restart has forgotten is told to join again.
         let (reply, step) = match self.groups.get(id) {
-            Some(AnyGroup::Share(group)) => group.heartbeat(request, around)?,
+            Some(AnyGroup::Share(group)) => group.heartbeat(request, context)?,
             Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_)) => {
                 return Err(HeartbeatError::new(Refusal::GroupIdNotFound, "A group of another type has this id."));
             }
             None => {
-                let answered = ShareGroup::new(now).heartbeat(request, around)?;
+                let answered = ShareGroup::new(now).heartbeat(request, context)?;
                 let full = "The broker has as many groups as groups.max_groups allows.";
                 self.check_limit(LimitKind::Groups, id.as_str())
                     .map_err(|refusal| HeartbeatError::new(refusal, full))?;
@@ -160,17 +161,17 @@ impl CoordinatorState {
     /// beyond the limit, because it can shrink only by having its records delivered.
     pub(super) fn has_room_for(&self, key: &OffsetKey, next: &Window) -> bool {
         let all = self.fragments.get(&()).copied().unwrap_or(0);
-        let limit = FRAGMENTS.saturating_mul(self.share_scale());
+        let limit = FRAGMENTS.saturating_mul(self.share_limit_factor());
         let has_locks = self.windows.get(key).and_then(Window::deadline).is_some();
         let limit = if has_locks { limit } else { limit.saturating_add(limit.div_euclid(4)) };
         self.fragments_beside(key).saturating_add(next.fragments()) <= all.max(limit)
     }
 
-    /// The limits of share groups follow `groups.max_groups`, which follows the available memory.
-    pub(super) fn share_scale(&self) -> usize {
+    /// The factor for the limits of share groups. It grows with `groups.max_groups`, and so with the available memory.
+    pub(super) fn share_limit_factor(&self) -> usize {
         match self.limits.groups {
-            0 => MAX_UNITS,
-            groups => groups.div_euclid(GROUPS_PER_UNIT).clamp(1, MAX_UNITS),
+            0 => MAX_FACTOR,
+            groups => groups.div_euclid(GROUPS_PER_FACTOR).clamp(1, MAX_FACTOR),
         }
     }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::embedded::{self, EmbeddedSubscription};
 use super::liveness::{Owed, after};
 use super::member::{ConsumerMember, MemberProtocol, Subscribed, by_topic};
-use super::{ConsumerGroup, ConsumerStep, Draft, Surroundings};
+use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::join::check_session;
 use crate::engine::group::{
@@ -27,9 +27,9 @@ impl ConsumerGroup {
         join: &JoinRequest,
         reply: ReplyTo,
         config: &GroupConfig,
-        around: Surroundings<'_>,
+        context: StepContext<'_>,
     ) -> ConsumerStep {
-        let mut draft = self.draft(around);
+        let mut draft = self.draft(context);
         let joined = draft.join(join, config).unwrap_or_else(|refusal| {
             let id = if refusal == Refusal::MemberIdRequired { &join.fresh_member } else { &join.member };
             JoinReply::refused(refusal, id.clone())
@@ -38,16 +38,16 @@ impl ConsumerGroup {
         draft.finish()
     }
 
-    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, around: Surroundings<'_>) -> ConsumerStep {
-        let mut draft = self.draft(around);
+    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+        let mut draft = self.draft(context);
         let synced = draft.sync(sync).unwrap_or_else(SyncReply::refused);
         draft.replies.push((reply, synced.into()));
         draft.finish()
     }
 
     /// Handles the classic Heartbeat. The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
-    pub fn classic_heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, around: Surroundings<'_>) -> ConsumerStep {
-        let mut draft = self.draft(around);
+    pub fn classic_heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+        let mut draft = self.draft(context);
         let result = draft.visit(claim).and_then(|member| {
             let group = &draft.group;
             let has_next_step = member.epoch != group.epoch || !group.released_to(&member).is_empty();
@@ -58,8 +58,8 @@ impl ConsumerGroup {
     }
 
     /// Handles LeaveGroup, with which an administrator can remove members of either protocol (G-457).
-    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, around: Surroundings<'_>) -> ConsumerStep {
-        let mut draft = self.draft(around);
+    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+        let mut draft = self.draft(context);
         let mut left = Vec::new();
         // A request may list very many instance ids, so the members are not searched for each.
         let holders: BTreeMap<&InstanceId, &MemberId> =
@@ -126,7 +126,7 @@ impl Draft<'_> {
     /// A refusal leaves the draft unchanged.
     fn join(&mut self, join: &JoinRequest, config: &GroupConfig) -> Result<JoinReply, Refusal> {
         check_session(join, config)?;
-        let subscription = embedded::subscription(&join.protocols, self.around.catalog);
+        let subscription = embedded::subscription(&join.protocols, self.context.catalog);
         let subscription =
             subscription.filter(|_| join.protocol_type == CONSUMER).ok_or(Refusal::InconsistentGroupProtocol)?;
         let known = self.group.continued_by(join, &subscription).map(Option::<&_>::cloned);
@@ -158,7 +158,7 @@ impl Draft<'_> {
         };
         let (resubscribes, protocol) = (before.subscribed != member.subscribed, member.first_protocol());
         self.renew_session(id, member.session_timeout_ms);
-        self.presence(id).owed = Some(Owed::Sync { until_ms: after(self.around.now, member.rebalance_timeout_ms) });
+        self.presence(id).owed = Some(Owed::Sync { until_ms: after(self.context.now, member.rebalance_timeout_ms) });
         self.group.put(member);
         if known.is_none() || resubscribes {
             self.raise_epoch();
@@ -192,7 +192,7 @@ impl Draft<'_> {
             return Err(self.call_back(&member));
         }
         self.presence(&member.id).owed = None;
-        let assignment = member.embedded_assignment(self.around.catalog);
+        let assignment = member.embedded_assignment(self.context.catalog);
         Ok(SyncReply { refusal: None, protocol_type: Some(Arc::from(CONSUMER)), protocol, assignment })
     }
 
@@ -212,7 +212,7 @@ impl Draft<'_> {
 
     /// Asks the member to join again. Its time for that counts from the first such request.
     fn call_back(&mut self, member: &ConsumerMember) -> Refusal {
-        let until_ms = after(self.around.now, member.rebalance_timeout_ms);
+        let until_ms = after(self.context.now, member.rebalance_timeout_ms);
         let owed = &mut self.presence(&member.id).owed;
         if !matches!(owed, Some(Owed::Join { .. })) {
             *owed = Some(Owed::Join { until_ms });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
-use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, Surroundings, TopicParts};
+use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
 use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, TopicId, TopicName};
@@ -135,12 +135,12 @@ impl ConsumerGroup {
         group: Option<&AnyGroup>,
         request: &HeartbeatRequest,
         config: &GroupConfig,
-        around: Surroundings<'_>,
+        context: StepContext<'_>,
     ) -> (HeartbeatOutcome, Option<ConsumerStep>) {
         let draft = request.check().and_then(|()| match (group, request.epoch) {
-            (Some(AnyGroup::Consumer(group)), _) => Ok(group.draft(around)),
-            (Some(AnyGroup::Classic(group)), JOIN) => Draft::upgrading(group, config, around),
-            (None, JOIN) => Ok(Self::new(FIRST_EPOCH, around.now).draft(around)),
+            (Some(AnyGroup::Consumer(group)), _) => Ok(group.draft(context)),
+            (Some(AnyGroup::Classic(group)), JOIN) => Draft::upgrading(group, config, context),
+            (None, JOIN) => Ok(Self::new(FIRST_EPOCH, context.now).draft(context)),
             (Some(AnyGroup::Share(_)), _) => Err(Refusal::GroupIdNotFound.into()),
             // Kafka's GROUP_ID_NOT_FOUND would end the client. With this code it joins again.
             (Some(AnyGroup::Classic(_)) | None, 1..) => Err(Refusal::UnknownMemberId.into()),
@@ -174,8 +174,8 @@ impl Draft<'_> {
     }
 
     fn stay(mut self, request: &HeartbeatRequest, config: &GroupConfig) -> Handled {
-        let (id, around) = (&request.member, self.around);
-        let owned = request.owned_parts(around.catalog);
+        let (id, context) = (&request.member, self.context);
+        let owned = request.owned_parts(context.catalog);
         let known = match request.epoch {
             JOIN => self.admit(request, config)?,
             _ => Some(self.check_epoch(request, owned.as_ref())?),
@@ -183,7 +183,7 @@ impl Draft<'_> {
         let before = known.clone().unwrap_or_else(|| Arc::new(ConsumerMember::new(id.clone())));
         let subscribed = match self.subscription(&before, request) {
             Ok(subscribed) => subscribed,
-            Err(pattern) => return Ok((HeartbeatOutcome::NeedsMatch { pattern, revision: around.revision }, None)),
+            Err(pattern) => return Ok((HeartbeatOutcome::NeedsMatch { pattern, revision: context.revision }, None)),
         };
         let member = updated(&before, request, subscribed, config);
         let (old, new) = (&before.subscribed, &member.subscribed);
@@ -252,7 +252,7 @@ impl Draft<'_> {
         // A join states the whole subscription.
         let old = if request.epoch == JOIN { Arc::default() } else { Arc::clone(&before.subscribed) };
         let pattern = request.pattern.clone().or_else(|| old.pattern.clone()).filter(|pattern| !pattern.is_empty());
-        let revision = self.around.revision;
+        let revision = self.context.revision;
         let presence = self.presence(&request.member);
         let fresh = request.matched.as_ref().filter(|matched| Some(&matched.pattern) == pattern.as_ref());
         let none = BTreeSet::new();
@@ -288,7 +288,7 @@ impl Draft<'_> {
             member: member.id.clone(),
             epoch: member.epoch,
             interval_ms: config.consumer_heartbeat_interval_ms,
-            assignment: is_news.then(|| by_topic(member.assigned.keys(), self.around.catalog)),
+            assignment: is_news.then(|| by_topic(member.assigned.keys(), self.context.catalog)),
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::member::ConsumerMember;
-use super::{ConsumerGroup, ConsumerStep, Draft, Surroundings};
+use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
 use crate::engine::group::{Departure, DepartureReason};
 use crate::engine::{MemberId, Now};
 
@@ -59,11 +59,11 @@ impl ConsumerGroup {
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
-    pub fn expire(&self, around: Surroundings<'_>) -> Option<ConsumerStep> {
-        let mut draft = self.draft(around);
+    pub fn expire(&self, context: StepContext<'_>) -> Option<ConsumerStep> {
+        let mut draft = self.draft(context);
         for (id, presence) in self.presence.iter() {
             let (until_ms, reason) = presence.deadline();
-            if until_ms <= around.now.mono_ms {
+            if until_ms <= context.now.mono_ms {
                 draft.remove(id, reason);
             }
         }
@@ -77,18 +77,18 @@ impl Draft<'_> {
     }
 
     pub(super) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
-        self.presence(id).session_until_ms = after(self.around.now, session_timeout_ms);
+        self.presence(id).session_until_ms = after(self.context.now, session_timeout_ms);
     }
 
     /// Starts or stops the time that the member has to give up partitions.
     pub(super) fn time_revocation(&mut self, member: &ConsumerMember, is_revoking: bool) {
-        let until_ms = after(self.around.now, member.rebalance_timeout_ms);
+        let until_ms = after(self.context.now, member.rebalance_timeout_ms);
         self.presence(&member.id).revoke_until_ms = is_revoking.then_some(until_ms);
     }
 
     /// Removes a member, which frees its partitions. The caller must raise the epoch.
     pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason) {
-        let now = self.around.now;
+        let now = self.context.now;
         let session_until_ms = self.group.presence.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
         let Some(member) = self.group.take(id) else { return };
         let renewed_ms = session_until_ms.saturating_sub(i64::from(member.session_timeout_ms));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::liveness::Presence;
 use super::member::{ConsumerMember, MemberProtocol, Subscribed};
-use super::{ConsumerGroup, Draft, HeartbeatError, Surroundings, embedded};
+use super::{ConsumerGroup, Draft, HeartbeatError, StepContext, embedded};
 use crate::engine::group::roster::Members;
 use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
 use crate::engine::{Now, PartitionId, Refusal};
@@ -17,7 +17,7 @@ impl<'a> Draft<'a> {
     pub(super) fn upgrading(
         classic: &Group,
         config: &GroupConfig,
-        around: Surroundings<'a>,
+        context: StepContext<'a>,
     ) -> Result<Self, HeartbeatError> {
         let refused = |why: &str| {
             let message =
@@ -30,11 +30,11 @@ impl<'a> Draft<'a> {
         if classic.roster.len() > config.max_size {
             return Err(refused("there are more than groups.max_size"));
         }
-        let members = converted(classic, around).ok_or_else(|| refused("they use a custom assignor or format"))?;
-        let mut draft = ConsumerGroup::new(classic.generation.max(1), around.now).draft(around);
+        let members = converted(classic, context).ok_or_else(|| refused("they use a custom assignor or format"))?;
+        let mut draft = ConsumerGroup::new(classic.generation.max(1), context.now).draft(context);
         draft.replies = classic.release_parked(Refusal::RebalanceInProgress).replies;
         for member in members {
-            *draft.presence(&member.id) = Presence::fresh(&member, around.now);
+            *draft.presence(&member.id) = Presence::fresh(&member, context.now);
             draft.group.put(member);
         }
         Ok(draft)
@@ -42,13 +42,13 @@ impl<'a> Draft<'a> {
 }
 
 /// Returns the members with the partitions that each may be consuming.
-fn converted(classic: &Group, around: Surroundings<'_>) -> Option<Vec<ConsumerMember>> {
+fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
     let epoch = classic.generation;
     let (mut members, mut claims) = (Vec::new(), Vec::new());
     let mut taken: BTreeSet<PartitionId> = BTreeSet::new();
     for member in classic.roster.iter() {
-        let subscription = embedded::subscription(&member.protocols, around.catalog)?;
-        let mut target = embedded::assignment(&member.assignment, &member.protocols, around.catalog)?;
+        let subscription = embedded::subscription(&member.protocols, context.catalog)?;
+        let mut target = embedded::assignment(&member.assignment, &member.protocols, context.catalog)?;
         target.retain(|part| taken.insert(*part));
         claims.push(subscription.owned);
         members.push(ConsumerMember {
@@ -82,14 +82,14 @@ impl ConsumerGroup {
     }
 
     /// Returns the classic group that this one becomes, if it can. That group begins with a rebalance.
-    pub(super) fn downgraded(&self, around: Surroundings<'_>) -> Option<Group> {
+    pub(super) fn downgraded(&self, context: StepContext<'_>) -> Option<Group> {
         let leader = self.members.keys().next().filter(|_| self.can_downgrade())?.clone();
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
-            (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(around.catalog))))
+            (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };
         let members: Members = (0..).zip(self.members.values()).map(classic).collect();
         let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
-        Some(Group::restored(self.classic_row(state), around.now))
+        Some(Group::restored(self.classic_row(state), context.now))
     }
 
     /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.

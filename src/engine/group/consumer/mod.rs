@@ -69,7 +69,7 @@ pub struct ConsumerGroup {
     members: Arc<BTreeMap<MemberId, Arc<ConsumerMember>>>,
     /// It has exactly the ids of `members`. Not stored.
     presence: Arc<BTreeMap<MemberId, Presence>>,
-    /// The [`Surroundings::revision`] that the targets were computed for. Not stored.
+    /// The [`StepContext::revision`] that the targets were computed for. Not stored.
     assigned_at: Option<u64>,
     /// When the three newest epochs began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
@@ -77,7 +77,7 @@ pub struct ConsumerGroup {
 
 /// What a step needs to know besides its group.
 #[derive(Debug, Clone, Copy)]
-pub struct Surroundings<'a> {
+pub struct StepContext<'a> {
     pub catalog: &'a Catalog,
     /// A number that changes whenever topics or ACLs do.
     pub revision: u64,
@@ -98,7 +98,7 @@ pub struct ConsumerStep {
 /// A step in the making. Dropping it changes nothing.
 struct Draft<'a> {
     group: ConsumerGroup,
-    around: Surroundings<'a>,
+    context: StepContext<'a>,
     replies: Vec<(ReplyTo, GroupReply)>,
     departures: Vec<Departure>,
 }
@@ -123,8 +123,8 @@ impl ConsumerGroup {
         self.members.is_empty()
     }
 
-    fn draft<'a>(&self, around: Surroundings<'a>) -> Draft<'a> {
-        Draft { group: self.clone(), around, replies: Vec::new(), departures: Vec::new() }
+    fn draft<'a>(&self, context: StepContext<'a>) -> Draft<'a> {
+        Draft { group: self.clone(), context, replies: Vec::new(), departures: Vec::new() }
     }
 
     fn holder(&self, instance: &InstanceId) -> Option<&Arc<ConsumerMember>> {
@@ -164,7 +164,7 @@ impl ConsumerGroup {
 
 impl Draft<'_> {
     fn finish(self) -> ConsumerStep {
-        let next = match self.group.downgraded(self.around) {
+        let next = match self.group.downgraded(self.context) {
             Some(classic) => AnyGroup::Classic(classic),
             None => AnyGroup::Consumer(self.group),
         };

@@ -46,7 +46,7 @@ impl Draft<'_> {
 
     /// Takes in the topics that were created, grown or deleted since the targets were computed.
     pub(super) fn follow_topics(&mut self) {
-        if self.group.assigned_at != Some(self.around.revision) {
+        if self.group.assigned_at != Some(self.context.revision) {
             self.reassign();
         }
     }
@@ -54,7 +54,7 @@ impl Draft<'_> {
     fn begin_epoch(&mut self) {
         let group = &mut self.group;
         group.epoch = group.epoch.saturating_add(1);
-        group.rebalances = [group.rebalances[1], group.rebalances[2], Some(self.around.now.mono_ms)];
+        group.rebalances = [group.rebalances[1], group.rebalances[2], Some(self.context.now.mono_ms)];
     }
 
     /// Returns whether a target changed.
@@ -63,8 +63,8 @@ impl Draft<'_> {
         let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
         // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
         members.sort_by_key(|member| (member.instance.is_none(), member.instance.as_ref()));
-        let targets = self.group.assignor().assign(&members, self.around.catalog);
-        self.group.assigned_at = Some(self.around.revision);
+        let targets = self.group.assignor().assign(&members, self.context.catalog);
+        self.group.assigned_at = Some(self.context.revision);
         let mut changed = false;
         for (member, target) in members.into_iter().zip(targets).filter(|(member, target)| member.target != *target) {
             self.group.put(ConsumerMember { target, ..member.clone() });
@@ -105,7 +105,7 @@ impl Draft<'_> {
     /// A member that is still revoking gets no new assignment, except that it loses topics that it no longer wants.
     fn revoke_unsubscribed(&self, member: &mut ConsumerMember) {
         let wanted = |(part, _): &(PartitionId, i32)| {
-            self.around.catalog.part(*part).is_some_and(|(topic, _)| member.subscribed.covers(&topic.name))
+            self.context.catalog.part(*part).is_some_and(|(topic, _)| member.subscribed.covers(&topic.name))
         };
         let (kept, unwanted): (Held, Held) = std::mem::take(&mut member.assigned).into_iter().partition(wanted);
         member.assigned = kept;

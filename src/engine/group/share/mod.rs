@@ -84,7 +84,7 @@ pub struct ShareHeartbeat {
 
 /// What a heartbeat needs to know besides its group.
 #[derive(Debug, Clone, Copy)]
-pub struct ShareSurroundings<'a> {
+pub struct ShareContext<'a> {
     pub catalog: &'a Catalog,
     pub settings: GroupSettings,
     /// The most members that the group may have.
@@ -135,18 +135,18 @@ impl ShareGroup {
     pub fn heartbeat(
         &self,
         request: &ShareHeartbeat,
-        around: ShareSurroundings<'_>,
+        context: ShareContext<'_>,
     ) -> Result<(HeartbeatReply, ShareStep), Refusal> {
         let known = self.members.get(&request.member);
         let mut step = ShareStep { next: self.clone(), departures: Vec::new() };
         match (known, request.epoch) {
-            (None, JOIN) if self.members.len() >= around.max_size.min(MAX_MEMBERS) => {
+            (None, JOIN) if self.members.len() >= context.max_size.min(MAX_MEMBERS) => {
                 return Err(Refusal::GroupMaxSizeReached);
             }
             (_, JOIN) => {}
             (None, _) => return Err(Refusal::UnknownMemberId),
             (Some(member), LEAVE) => {
-                step.remove(member, DepartureReason::Left(None), around.now);
+                step.remove(member, DepartureReason::Left(None), context.now);
                 let left = HeartbeatReply { member: member.id.clone(), epoch: LEAVE, interval_ms: 0, assignment: None };
                 return Ok((left, step));
             }
@@ -154,7 +154,7 @@ impl ShareGroup {
             (Some(_), _) => return Err(Refusal::FencedMemberEpoch),
         }
         let names = request.names.as_ref().or(known.map(|member| &member.names)).cloned().unwrap_or_default();
-        let told: Vec<_> = topics(&names, around.catalog).map(|topic| (topic.id, topic.partition_count())).collect();
+        let told: Vec<_> = topics(&names, context.catalog).map(|topic| (topic.id, topic.partition_count())).collect();
         let is_unchanged = known.is_some_and(|member| member.names == names && member.told == told);
         if !is_unchanged {
             step.next.raise_epoch();
@@ -168,16 +168,16 @@ impl ShareGroup {
             epoch: step.next.epoch,
             previous_epoch: request.epoch,
             told,
-            session_timeout_ms: around.settings.share_session_timeout_ms,
-            heard_mono_ms: around.now.mono_ms,
+            session_timeout_ms: context.settings.share_session_timeout_ms,
+            heard_mono_ms: context.now.mono_ms,
         };
         // A member that repeats its topics or an older epoch may have missed a reply.
         let is_informed = is_unchanged && request.names.is_none() && known.is_some_and(|m| m.epoch == request.epoch);
         let reply = HeartbeatReply {
             member: member.id.clone(),
             epoch: member.epoch,
-            interval_ms: around.settings.share_heartbeat_interval_ms,
-            assignment: (!is_informed).then(|| member.assignment(around.catalog)),
+            interval_ms: context.settings.share_heartbeat_interval_ms,
+            assignment: (!is_informed).then(|| member.assignment(context.catalog)),
         };
         Arc::make_mut(&mut step.next.members).insert(member.id.clone(), Arc::new(member));
         Ok((reply, step))

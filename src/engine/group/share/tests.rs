@@ -250,8 +250,8 @@ fn members_are_told_all_partitions_once_for_each_change() {
             client_host: String::new(),
             names: has_names.then(|| Arc::new(["t".into(), "absent".into()].into())),
         };
-        let around = ShareSurroundings { catalog: &catalog(partitions), settings: settings(), max_size: 2, now: at(0) };
-        let answered = group.heartbeat(&request, around).map(|(reply, step)| {
+        let context = ShareContext { catalog: &catalog(partitions), settings: settings(), max_size: 2, now: at(0) };
+        let answered = group.heartbeat(&request, context).map(|(reply, step)| {
             group = step.next;
             (reply.epoch, reply.assignment.map(|topics| topics.iter().map(|topic| topic.indexes.len()).sum::<usize>()))
         });
