@@ -114,3 +114,69 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         chunks.flat_map(|chunk| chunk.iter()).skip(within).map(|(key, value)| (key, value))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const KEYS: u16 = 700;
+
+    fn check(map: &SharedMap<u16, u16>, model: &BTreeMap<u16, u16>) {
+        assert!(map.chunks.iter().all(|chunk| (1..=CHUNK_ENTRIES).contains(&chunk.len())));
+        assert_eq!(map.len(), model.len());
+        assert!(map.iter().eq(model));
+        for key in 0..=KEYS {
+            assert_eq!(map.get(&key), model.get(&key), "{key}");
+            assert!(map.iter_from(&key).take(3).eq(model.range(key..).take(3)), "{key}");
+            assert_eq!(map.last_key_while(|other| *other < key), model.range(..key).next_back().map(|(last, _)| last));
+        }
+        // Some of these ranges are longer than a chunk.
+        for width in [7, 200] {
+            for n in 0..=KEYS.div_euclid(width) {
+                let found = map.equal_range(|key| key.div_euclid(width).cmp(&n)).map(|(key, value)| (key, value));
+                assert!(found.eq(model.iter().filter(|(key, _)| key.div_euclid(width) == n)), "{width} {n}");
+            }
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(16))]
+
+        /// Each step inserts or removes a run of keys, so chunks are both split and emptied.
+        #[test]
+        fn it_acts_like_a_btree_map_and_clones_do_not_change(
+            steps in prop::collection::vec((0..KEYS, 1..300_usize, prop::option::weighted(0.6, any::<u16>())), 1..12),
+        ) {
+            let (mut map, mut model) = (SharedMap::default(), BTreeMap::new());
+            let mut clones = vec![(map.clone(), model.clone())];
+            for (first, length, value) in steps {
+                for key in (first..KEYS).take(length) {
+                    if let Some(value) = value {
+                        map.insert(key, value);
+                        model.insert(key, value);
+                    } else {
+                        map.remove(&key);
+                        model.remove(&key);
+                    }
+                }
+                clones.push((map.clone(), model.clone()));
+            }
+            clones.iter().for_each(|(map, model)| check(map, model));
+        }
+    }
+
+    #[test]
+    fn a_change_copies_one_chunk() {
+        let mut before = SharedMap::default();
+        (0..KEYS).for_each(|key| before.insert(key, 0));
+        let mut after = before.clone();
+        after.insert(350, 1);
+        after.remove(&KEYS);
+        assert!(before.chunks.len() > 2);
+        assert_eq!(before.chunks.iter().zip(&after.chunks).filter(|(old, new)| !Arc::ptr_eq(old, new)).count(), 1);
+    }
+}

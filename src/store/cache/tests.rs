@@ -99,9 +99,8 @@ fn real_files_are_evicted_or_read_directly() {
     // Direct reads match ordinary reads at unaligned positions and lengths, and beyond the end.
     for (pos, len) in [(0, 1), (0, 4096), (4095, 2), (5000, 70_000), (999_000, 4096), (1_000_003, 1), (2_000_000, 9)] {
         let mut direct = vec![0; len];
-        let Some(count) = file.read_direct(&mut direct, pos).unwrap() else {
-            return; // No way past the cache on this file system.
-        };
+        let count = file.read_direct(&mut direct, pos).unwrap();
+        let count = count.expect("this test needs direct I/O: set TMPDIR to a directory on ext4, XFS or btrfs");
         let mut cached = vec![0; len];
         assert_eq!(file.read_at(&mut cached, pos).unwrap(), count, "{pos} {len}");
         assert_eq!(direct, cached, "{pos} {len}");
