@@ -13,8 +13,9 @@
 //!    idle_ms: i64 = 60_000, ms(1, INT), "time after which an idle widget is dropped";
 //!    ```
 //!
-//! 2. Read the field where it is needed, such as `config.storage.idle_ms`. The handlers, the listeners, the owners and
-//!    the background threads all have the configuration. `engine` and `store` get their values as arguments.
+//! 2. Read the field where it is needed, such as `config.storage.idle_ms`. The handlers, the owners and the cleaner have
+//!    the whole configuration, the listeners have `net` and the scrubber has `storage`. `engine` and `store` get their
+//!    values as arguments.
 //! 3. Regenerate `docs/settings.md` with `UPDATE_DOCS=1 cargo test --lib settings_reference`, and then the Helm chart's
 //!    schema with `conformance/run chart --update`.
 //!

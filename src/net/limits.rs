@@ -7,7 +7,8 @@ use std::time::Duration;
 #[derive(Debug, Clone)]
 pub struct NetLimits {
     pub frame: FrameLimits,
-    /// The `net.*` settings. Connections beyond `max_connections` wait, and those beyond the limit of their address are closed.
+    /// The `net.*` settings. A connection beyond `max_connections` waits (V-142), and one beyond the limit of its address
+    /// is closed.
     pub config: Net,
     /// The maximum number of requests in flight on one connection.
     pub max_ahead: u32,
