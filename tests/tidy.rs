@@ -74,18 +74,80 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
+        part: "http/admin",
+        may_use: &["http", "telemetry", "auth", "api", "runtime", "wire", "engine", "config", "metrics"],
+        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
+    },
+    // It sends records as a client, over a connection within the process.
+    Layer {
+        part: "http/console",
+        may_use: &[
+            "http",
+            "http/admin",
+            "http/console/files",
+            "net",
+            "client",
+            "auth",
+            "api",
+            "runtime",
+            "wire",
+            "engine",
+            "config",
+            "clock",
+            "duration",
+        ],
+        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
+    },
+    // A debug build reads the pages from the source tree.
+    Layer {
+        part: "http/console/files",
+        may_use: &["http", "http/console"],
+        may_not_hold: &["kafka_protocol", "rusqlite"],
+    },
+    Layer {
+        part: "server",
+        may_use: &[
+            "http/admin",
+            "http/console",
+            "net",
+            "api",
+            "auth",
+            "auth/dev_certs",
+            "telemetry",
+            "runtime",
+            "store",
+            "wire",
+            "engine",
+            "config",
+            "metrics",
+            "clock",
+        ],
+        may_not_hold: &["kafka_protocol", "rusqlite"],
+    },
+    Layer {
         part: "client",
         may_use: &["client", "auth", "wire", "engine", "config", "clock"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     Layer {
         part: "cli",
-        may_use: &["cli", "auth", "auth/dev_certs", "engine", "client", "http", "clock", "config", "duration"],
+        may_use: &[
+            "cli",
+            "auth",
+            "auth/dev_certs",
+            "engine",
+            "client",
+            "http",
+            "http/admin",
+            "clock",
+            "config",
+            "duration",
+        ],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
         part: "cli/backup",
-        may_use: &["cli/backup", "cli", "http", "store", "engine", "clock", "config"],
+        may_use: &["cli/backup", "cli", "http", "http/admin", "store", "engine", "clock", "config"],
         may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
     },
     Layer {
@@ -284,7 +346,7 @@ fn layers_point_one_way() {
 
 #[test]
 fn every_part_has_its_layer() {
-    let free = ["lib", "main", "server"];
+    let free = ["lib", "main"];
     let parts = rust("src").into_iter().map(|(path, _)| path).filter(|path| {
         let unknown = !LAYERS.iter().any(|layer| in_part(path, layer.part));
         unknown && !free.iter().any(|part| in_part(path, part))

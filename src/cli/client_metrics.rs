@@ -6,9 +6,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use super::table::{escape, with_header};
 use super::{Credentials, values};
 use crate::config::HostPort;
-use crate::http::admin_client::{AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
-use crate::http::client_metrics::{ClientReport, DataPoint, ReportingClient};
-use crate::http::v1::{Page, Problem};
+use crate::http::admin::client_metrics::{ClientReport, DataPoint, ReportingClient};
+use crate::http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use crate::http::v1::Page;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct ClientMetrics {
@@ -30,18 +30,12 @@ pub fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, String> {
     let instance = args.instance.as_ref().map(|id| format!("/{}", utf8_percent_encode(id, NON_ALPHANUMERIC)));
     let path = format!("/v1/client-metrics{}", instance.unwrap_or_default());
     let request = AdminRequest { method: "GET", path: &path, operator: None };
-    let AdminResponse { status, body } =
-        call_admin(admin, &request, RESPONSE_TIMEOUT).map_err(|why| why.to_string())?;
-    if status != 200 {
-        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
-        return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
-    }
-    let text = match args.instance {
-        _ if args.json => return Ok(body),
-        None => serde_json::from_str(&body).map(|page| clients(&page)),
-        Some(_) => serde_json::from_str(&body).map(|report| metrics(&report)),
-    };
-    text.map_err(|error| format!("cannot parse the broker's response: {error}"))
+    let body = call_admin(admin, &request, RESPONSE_TIMEOUT).map_err(|why| why.to_string())?.success()?;
+    Ok(match args.instance {
+        _ if args.json => body,
+        None => clients(&parse_body(&body)?),
+        Some(_) => metrics(&parse_body(&body)?),
+    })
 }
 
 fn clients(page: &Page<ReportingClient>) -> String {

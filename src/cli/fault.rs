@@ -8,9 +8,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use super::table::{escape, table, time};
 use super::{Credentials, values};
 use crate::config::HostPort;
-use crate::http::admin_client::{AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
-use crate::http::faults::{FaultResponse, FaultView};
-use crate::http::v1::{Page, Problem};
+use crate::http::admin::faults::{FaultResponse, FaultView};
+use crate::http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use crate::http::v1::Page;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Fault {
@@ -107,19 +107,11 @@ pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, S
         Some(path) => (AdminRequest { method: "POST", path, operator: Some(operator) }, ACTION_TIMEOUT),
         None => (AdminRequest { method: "GET", path: "/v1/faults", operator: None }, RESPONSE_TIMEOUT),
     };
-    let AdminResponse { status, body } = call_admin(admin, &request, timeout).map_err(|why| why.to_string())?;
-    if status != 200 {
-        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
-        return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
-    }
+    let body = call_admin(admin, &request, timeout).map_err(|why| why.to_string())?.success()?;
     if fault.json {
         return Ok(body);
     }
-    let malformed = |error: serde_json::Error| format!("cannot parse the broker's response: {error}");
-    if path.is_none() {
-        return serde_json::from_str(&body).map(|page| list(&page)).map_err(malformed);
-    }
-    serde_json::from_str(&body).map(|done| summary(&done)).map_err(malformed)
+    Ok(if path.is_none() { list(&parse_body(&body)?) } else { summary(&parse_body(&body)?) })
 }
 
 impl FaultCommand {

@@ -18,6 +18,7 @@ mod group;
 pub mod repair;
 mod reset;
 mod settings;
+mod size;
 mod table;
 mod topic;
 pub mod txn;

@@ -22,15 +22,6 @@ pub(super) fn or_dash(number: Option<i64>) -> String {
     number.map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 
-/// Formats a size like `ls -h`, so that `sort -h` can sort it.
-pub(super) fn size(bytes: Option<i64>) -> String {
-    let Some(bytes) = bytes else { return "-".to_owned() };
-    let units = [(1_i64 << 40, 'T'), (1 << 30, 'G'), (1 << 20, 'M'), (1 << 10, 'K')];
-    let Some((unit, character)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else { return bytes.to_string() };
-    let tenths = bytes / (unit / 10).max(1);
-    format!("{}.{}{character}", tenths / 10, tenths % 10)
-}
-
 pub(super) fn json(output: &impl Serialize) -> Result<String, String> {
     let text =
         serde_json::to_string_pretty(output).map_err(|error| format!("it cannot be written as JSON: {error}"))?;
@@ -96,14 +87,6 @@ mod tests {
         ];
         for (ms, text) in cases {
             assert_eq!(time(ms), text);
-        }
-    }
-
-    #[test]
-    fn sizes_are_short() {
-        let cases = [(None, "-"), (Some(0), "0"), (Some(1023), "1023"), (Some(1536), "1.5K"), (Some(5 << 30), "5.0G")];
-        for (bytes, text) in cases {
-            assert_eq!(size(bytes), text);
         }
     }
 

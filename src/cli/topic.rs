@@ -4,8 +4,8 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::broker::{BrokerArgs, explain};
-use super::table::{done, escape, json, or_dash, size, with_header};
-use super::values;
+use super::table::{done, escape, json, or_dash, with_header};
+use super::{size, values};
 use crate::client::{
     self, ClientError, Cluster, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
 };
@@ -95,8 +95,9 @@ impl Topic {
         if rows.is_empty() {
             return Ok("there are no topics\n".to_owned());
         }
-        let cells =
-            |row: &Row| vec![escape(row.topic), row.partitions.to_string(), row.replicas.to_string(), size(row.bytes)];
+        let cells = |row: &Row| {
+            vec![escape(row.topic), row.partitions.to_string(), row.replicas.to_string(), size::short(row.bytes)]
+        };
         Ok(with_header(&["TOPIC", "PARTITIONS", "REPLICAS", "SIZE"], rows.iter().map(cells)))
     }
 

@@ -5,13 +5,12 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::de::DeserializeOwned;
 
 use super::table::{escape, table, time};
 use super::{Credentials, settings, values};
 use crate::config::HostPort;
-use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
-use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, Problem, TopicPartition, Transaction};
+use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Txn {
@@ -103,31 +102,22 @@ pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, Strin
         return Ok(body);
     }
     match subcommand {
-        TxnCommand::List => Ok(list(&read(&body)?)),
+        TxnCommand::List => Ok(list(&parse_body(&body)?)),
         TxnCommand::Blocked => {
             let long = AdminRequest { method: "GET", path: LONG_OPEN, operator: None };
             let open = response_body(admin, &long, RESPONSE_TIMEOUT)?;
-            Ok(blocked(&read(&body)?) + &waiting_groups(&read(&open)?))
+            Ok(blocked(&parse_body(&body)?) + &waiting_groups(&parse_body(&open)?))
         }
-        TxnCommand::Show(_) => Ok(describe(&read(&body)?)),
+        TxnCommand::Show(_) => Ok(describe(&parse_body(&body)?)),
         TxnCommand::Abort(_) | TxnCommand::Fence(_) => {
-            let acted: ActionReport = read(&body)?;
+            let acted: ActionReport = parse_body(&body)?;
             Ok(format!("{}\n{}", done(&acted), describe(&acted.transaction)))
         }
     }
 }
 
 fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, timeout: Duration) -> Result<String, String> {
-    let AdminResponse { status, body } = call_admin(admin, request, timeout).map_err(AdminError::with_advice)?;
-    if matches!(status, 200 | 202) {
-        return Ok(body);
-    }
-    let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
-    Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())))
-}
-
-fn read<T: DeserializeOwned>(body: &str) -> Result<T, String> {
-    serde_json::from_str(body).map_err(|error| format!("cannot parse the broker's response: {error}"))
+    call_admin(admin, request, timeout).map_err(AdminError::with_advice)?.success()
 }
 
 fn done(acted: &ActionReport) -> &'static str {
@@ -276,7 +266,7 @@ mod tests {
             })
         };
         let page = |items: &[serde_json::Value]| {
-            waiting_groups(&read(&serde_json::json!({"total": items.len(), "items": items}).to_string()).unwrap())
+            waiting_groups(&parse_body(&serde_json::json!({"total": items.len(), "items": items}).to_string()).unwrap())
         };
         assert_eq!(page(&[open("writes-only", &[])]), "");
         let output = page(&[open("writes-only", &[]), open("copier", &["billing", "audit"])]);

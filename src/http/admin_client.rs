@@ -14,6 +14,7 @@ use http_body_util::LengthLimitError;
 use hyper::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, HOST};
 use hyper::{Request, Response, Version};
 use rustls::ClientConfig;
+use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
@@ -58,6 +59,22 @@ pub(crate) struct AdminRequest<'a> {
 pub(crate) struct AdminResponse {
     pub(crate) status: u16,
     pub(crate) body: String,
+}
+
+impl AdminResponse {
+    /// Returns the body if the request succeeded, and otherwise the broker's reason.
+    pub(crate) fn success(self) -> Result<String, String> {
+        let Self { status, body } = self;
+        if matches!(status, 200 | 202) {
+            return Ok(body);
+        }
+        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
+        Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())))
+    }
+}
+
+pub(crate) fn parse_body<T: DeserializeOwned>(body: &str) -> Result<T, String> {
+    serde_json::from_str(body).map_err(|error| format!("cannot parse the broker's response: {error}"))
 }
 
 #[derive(Debug, thiserror::Error)]

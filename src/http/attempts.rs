@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::console::ApiError;
+use super::ApiError;
 use crate::config::Config;
 
 /// Addresses share a fixed number of queues, so no number of clients makes this grow.

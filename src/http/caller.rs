@@ -5,7 +5,7 @@ use std::sync::Weak;
 
 use hyper::header::HeaderMap;
 
-use super::console::ApiError;
+use super::ApiError;
 use super::sessions::Session;
 use super::v1::{Holder, Requester, Transaction};
 use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
@@ -17,7 +17,7 @@ const OPERATOR_CHARS: usize = 128;
 
 /// An admitted sender, with its rights at the time of the request.
 #[derive(Clone)]
-pub struct Caller {
+pub(crate) struct Caller {
     pub(super) identity: Identity,
     pub(crate) address: SocketAddr,
     pub(crate) permissions: Permissions,
@@ -111,6 +111,10 @@ impl Caller {
 
     pub(crate) fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
         self.needs(operation, ResourceType::Cluster, CLUSTER)
+    }
+
+    pub(crate) fn needs_on_topic(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
+        self.needs(operation, ResourceType::Topic, name)
     }
 
     /// The operations on a resource that the caller lacks, so that a page need not offer them.

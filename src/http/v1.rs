@@ -1,12 +1,9 @@
 //! The JSON types of `/v1`, the API for operators and their tools.
 
-use http_body_util::Full;
-use hyper::body::Bytes;
-use hyper::{Response, StatusCode};
-use percent_encoding::percent_decode_str;
+use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use super::build_response;
+use super::query::Parameter;
 use crate::engine::coordinator::describe::KafkaTxnState;
 
 pub(super) const DEFAULT_LIMIT: usize = 1_000;
@@ -178,6 +175,12 @@ pub struct Problem {
     pub error: String,
 }
 
+impl<T> Page<T> {
+    pub(super) fn whole(items: Vec<T>) -> Self {
+        Self { total: items.len(), items }
+    }
+}
+
 impl Action {
     /// Returns the action's path segment.
     pub fn name(self) -> &'static str {
@@ -188,14 +191,18 @@ impl Action {
     }
 }
 
+impl ActionReport {
+    pub(super) fn status(&self) -> StatusCode {
+        if self.done { StatusCode::OK } else { StatusCode::ACCEPTED }
+    }
+}
+
 impl Filter {
-    /// Parses a query string. Unknown parameters are refused, because an ignored filter would give wrong results.
-    pub fn of(query: &str) -> Result<Self, String> {
+    pub(super) fn of(parameters: &[Parameter<'_>]) -> Result<Self, String> {
         let mut filter =
             Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: DEFAULT_LIMIT };
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value = decoded(&value.replace('+', " "))?;
+        for parameter in parameters {
+            let (name, value) = (parameter.name, parameter.value()?);
             let number = || value.parse::<i64>().map_err(|_| format!("{name}={value} is not a number"));
             match name {
                 "state" => filter.states.push(state(&value)?),
@@ -214,42 +221,4 @@ fn state(written: &str) -> Result<KafkaTxnState, String> {
     same.ok_or_else(|| {
         format!("{written} is not a state: {} are", KafkaTxnState::ALL.map(KafkaTxnState::name).join(", "))
     })
-}
-
-/// Percent-decodes a part of a URL, which must be UTF-8.
-pub fn decoded(piece: &str) -> Result<String, String> {
-    let text = percent_decode_str(piece).decode_utf8().map_err(|_| format!("{piece} is not UTF-8"))?;
-    Ok(text.into_owned())
-}
-
-pub(super) fn json(status: StatusCode, body: &impl Serialize) -> Response<Full<Bytes>> {
-    match serde_json::to_vec_pretty(body) {
-        Ok(mut text) => {
-            text.push(b'\n');
-            build_response(status, "application/json", text)
-        }
-        Err(error) => {
-            super::text(StatusCode::INTERNAL_SERVER_ERROR, &format!("the response cannot be serialized: {error}\n"))
-        }
-    }
-}
-
-pub(super) fn problem(status: StatusCode, error: impl Into<String>) -> Response<Full<Bytes>> {
-    json(status, &Problem { error: error.into() })
-}
-
-pub(super) fn acted(result: Result<ActionReport, OpsError>) -> Response<Full<Bytes>> {
-    match result {
-        Ok(acted) => json(if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED }, &acted),
-        Err(why) => error_response(why),
-    }
-}
-
-pub(super) fn error_response(why: OpsError) -> Response<Full<Bytes>> {
-    match why {
-        OpsError::Unknown => problem(StatusCode::NOT_FOUND, "there is no such transactional id"),
-        OpsError::Forbidden(why) => problem(StatusCode::FORBIDDEN, why),
-        OpsError::Conflict(why) => problem(StatusCode::CONFLICT, why),
-        OpsError::Unavailable(why) => problem(StatusCode::SERVICE_UNAVAILABLE, why),
-    }
 }

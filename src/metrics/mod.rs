@@ -12,7 +12,7 @@
 //!    `labels.rs`, re-export it below, and use `counters`, `gauges` or `histograms`.
 //! 3. Add a method to `impl Metrics` in the same file: `journal_stalled` for an event, or `set_…` for a gauge.
 //! 4. Call it. Count an event where it happens, but not in `engine`, which has no side effects. Set a gauge of the
-//!    broker's state in `src/server/ops/gauges.rs`, which runs for each scrape. Gauges are hidden during startup unless
+//!    broker's state in `src/http/admin/gauges.rs`, which runs for each scrape. Gauges are hidden during startup unless
 //!    `is_always_valid` lists them.
 //! 5. Add a row to `each_event_updates_its_series` in `tests.rs`, and run `cargo test --lib metrics`.
 //! 6. Add a panel in `dashboards/source/` and run `dashboards/generate`.

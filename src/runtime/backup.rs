@@ -25,6 +25,7 @@ use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::{KeepSnapshots, LogSpan, remove_condemned};
+use crate::store::os_disk::OsDisk;
 use crate::store::space::SpaceLevel;
 
 /// A backup expires unless it is renewed within this time.
@@ -36,6 +37,11 @@ const PAUSE: Duration = Duration::from_millis(25);
 const TRIES: u32 = 2_000;
 /// Bounds the wait for the coordinator's thread, which never replies after shutdown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Returns the value by which `oncelog backup` recognizes the directory that is at `root` now.
+pub fn identity_of(root: &Path) -> std::io::Result<String> {
+    OsDisk::existing(root)?.identity()
+}
 
 /// A partition's files at the backup point.
 #[derive(Debug, Clone, PartialEq, Eq)]

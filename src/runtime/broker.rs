@@ -50,7 +50,7 @@ pub use crate::runtime::readable::Readable;
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
 /// - Quotas: `quotas.rs`.
-/// - Monitoring and the console: `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
+/// - Monitoring and the console: `readiness.rs`, `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
 /// - Backups and fault injection: `backup.rs`, `faults/mod.rs`.
 ///
 /// Every method that calls the coordinator can fail as described at [`request`](Self::request).

@@ -3,8 +3,9 @@
 use super::{StartError, declared_access};
 use crate::config::{Config, DeclaredTopic};
 use crate::engine::Refusal;
-use crate::engine::catalog::{Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicPlan};
+use crate::engine::catalog::{CatalogError, CreateTopic, DeclarationPlan, Difference};
 use crate::runtime::broker::Broker;
+use crate::runtime::declared::{invalid_topic, topic_spec};
 
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
@@ -23,23 +24,6 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
         log_difference(difference);
     }
     apply(broker, &declared, false).await
-}
-
-/// Plans the declared topics for an empty catalog. This can fail although startup succeeded, because some declarations,
-/// such as that of an internal topic, are valid only if the topic exists.
-pub(super) fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String, TopicPlan)>, StartError> {
-    let specs: Vec<CreateTopic> = topics.iter().map(topic_spec).collect();
-    let planned = Catalog::default().plan_create(&specs, |_| Ok(()), broker.defaults());
-    let validated = planned.into_iter().map(|(name, planned)| match planned {
-        Ok(planned) => Ok((name, planned)),
-        Err(CatalogError { message, .. }) => Err(invalid(&name, &message)),
-    });
-    validated.collect()
-}
-
-fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
-    let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
-    CreateTopic { partitions: topic.partitions, configs, ..CreateTopic::by_defaults(&topic.name) }
 }
 
 async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
@@ -97,7 +81,7 @@ fn log_difference(difference: &Difference) {
 }
 
 fn invalid(name: &str, why: &str) -> StartError {
-    StartError(format!("create_topics declares {name:?}, which is invalid: {why}"))
+    StartError(invalid_topic(name, why))
 }
 
 fn failed(refusal: Refusal) -> StartError {

@@ -7,12 +7,12 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::StartError;
 use super::sockets::bind;
-use super::{StartError, ops};
 use crate::auth::tls::Acceptor;
 use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
-use crate::http::console::SignIn;
-use crate::http::{self, Gate};
+use crate::http::admin::{self, Gate, Ops, State};
+use crate::http::console;
 use crate::net::Network;
 
 /// A socket that is bound but not listening yet.
@@ -70,27 +70,22 @@ impl HttpTls {
 
     pub(super) fn serve(
         self,
-        admin: TcpListener,
-        console: Option<TcpListener>,
-        operations: Arc<ops::Ops>,
+        admin_port: TcpListener,
+        console_port: Option<TcpListener>,
+        ops: Arc<Ops>,
         network: Arc<Network>,
         tasks: &mut JoinSet<()>,
         stopping: watch::Receiver<bool>,
     ) {
-        let (config, broker) = (Arc::clone(&operations.config), Arc::clone(&operations.broker));
-        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(broker.metrics()));
-        let gate = Gate::new(&config, self.admin, Some(Arc::clone(&broker)));
-        if let Some(listener) = console {
-            let backend = Arc::new(ops::Console::new(Arc::clone(&operations), network));
-            tasks.spawn(http::console::serve(
-                listener,
-                backend,
-                SignIn::new(config, broker),
-                self.console,
-                stopping.clone(),
-            ));
+        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(ops.broker.metrics()));
+        tasks.spawn(admin::watch_open_transactions(Arc::clone(&ops), stopping.clone()));
+        tasks.spawn(admin::open_queued_partitions(Arc::clone(&ops), stopping.clone()));
+        if let Some(listener) = console_port {
+            let state = console::Console::new(Arc::clone(&ops), network);
+            tasks.spawn(console::serve(listener, state, self.console, stopping.clone()));
         }
-        tasks.spawn(http::serve(admin, operations, gate, stopping));
+        let gate = Gate::new(&ops.config, self.admin, Some(Arc::clone(&ops.broker)));
+        tasks.spawn(admin::serve(admin_port, State::Running(ops), gate, stopping));
     }
 }
 

@@ -14,12 +14,7 @@ use super::fingerprint::{DirFingerprint, TreeDigest};
 use super::http_ports::http_tls;
 use super::sockets::bind;
 use crate::config::Config;
-use crate::http::backup::{BackupResponse, BackupStep};
-use crate::http::faults::{FaultRequest, FaultResponse, FaultView};
-use crate::http::v1::{
-    Action, ActionReport, BlockedPartition, Filter, ListenerView, OpsError, Page, Requester, Transaction,
-};
-use crate::http::{Admin, Caller, Gate, Pending, Readiness};
+use crate::http::admin::{self, Gate, State};
 use crate::metrics::Metrics;
 use crate::store::disk::Disk;
 use crate::store::meta::{accept_copy, read_cluster_id};
@@ -38,7 +33,8 @@ pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) 
     tracing::error!("{why}");
     let metrics = Metrics::new(config, &[]).map_err(|error| StartError(format!("metrics: {error}")))?;
     metrics.hide_state();
-    let absent = Arc::new(WaitingAdmin { metrics, why: Mutex::new(why) });
+    let reported = Arc::new(Mutex::new(why));
+    let state = State::Waiting { metrics: Arc::new(metrics), why: Arc::clone(&reported) };
     let failed = |error: io::Error| StartError(format!("admin.bind = {}: {error}", config.admin.bind));
     // Certificates in the data directory are missing too. The port is never served without its TLS.
     let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| Gate::new(config, tls, None));
@@ -47,7 +43,7 @@ pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) 
     tracing::info!(%admin, data_dir = %config.data_dir.display(), "waiting for the data directory");
     let waiting = async {
         while let Some(why) = watch.absence() {
-            let before = std::mem::replace(&mut *absent.why.lock(), why.clone());
+            let before = std::mem::replace(&mut *reported.lock(), why.clone());
             if before != why {
                 tracing::error!("{why}");
             }
@@ -57,7 +53,7 @@ pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) 
     let (_serving, ended) = watch::channel(false);
     let serving = async {
         match gate {
-            Ok(gate) => crate::http::serve(listener, Arc::clone(&absent) as Arc<dyn Admin>, gate, ended).await,
+            Ok(gate) => admin::serve(listener, state, gate, ended).await,
             Err(why) => {
                 tracing::warn!("the admin port is closed until the data directory is back: {why}");
                 drop(listener);
@@ -126,57 +122,5 @@ impl DirWatcher<'_> {
             }
             (Some(_), Some(_)) => None,
         }
-    }
-}
-
-/// The admin port of a broker without data.
-struct WaitingAdmin {
-    metrics: Metrics,
-    why: Mutex<String>,
-}
-
-impl Admin for WaitingAdmin {
-    fn readiness(&self) -> Readiness {
-        Readiness { ready: false, reasons: vec![self.why.lock().clone()] }
-    }
-
-    fn before_scrape(&self) -> Pending<'_, ()> {
-        Box::pin(async {})
-    }
-
-    fn metrics(&self) -> &Metrics {
-        &self.metrics
-    }
-
-    fn transactions(&self, _: Filter, _: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
-    }
-
-    fn transaction(&self, _: String) -> Pending<'_, Result<Transaction, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
-    }
-
-    fn blocked(&self, _: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
-    }
-
-    fn listeners(&self) -> Vec<ListenerView> {
-        Vec::new()
-    }
-
-    fn act(&self, _: Action, _: String, _: Requester, _: Caller) -> Pending<'_, Result<ActionReport, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
-    }
-
-    fn backup(&self, _: BackupStep, _: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
-    }
-
-    fn faults(&self) -> Option<Page<FaultView>> {
-        Some(Page { total: 0, items: Vec::new() })
-    }
-
-    fn fault(&self, _: FaultRequest, _: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
-        Box::pin(async { Err(OpsError::Unavailable(self.why.lock().clone())) })
     }
 }

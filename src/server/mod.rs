@@ -8,7 +8,7 @@ mod http_ports;
 mod kafka_volume;
 mod listener_security;
 mod missing_data;
-mod ops;
+mod observer;
 mod program;
 mod restart;
 mod serve;
@@ -16,6 +16,7 @@ mod settings;
 mod shutdown;
 mod sockets;
 mod startup;
+mod threads;
 mod wrong_listener;
 
 use std::net::SocketAddr;

@@ -11,7 +11,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::startup::{open, stage, thread};
+use super::startup::{open, stage};
+use super::threads::thread;
 use super::{Dependencies, Running, StartError, http_ports, missing_data, restart};
 use crate::config::{Config, ListenerName};
 

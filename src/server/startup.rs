@@ -19,22 +19,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Span;
 
 use super::http_ports::{ConsolePort, HttpTls};
 use super::listener_security::Keys;
+use super::observer::ConnectionObserver;
 use super::settings::{NODE_ID, PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
 use super::shutdown::stop_threads;
 use super::sockets::BoundSockets;
 use super::wrong_listener::WrongListener;
-use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, ops, restart};
+use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, restart};
 use crate::api::{self, Ctx, Handlers};
 use crate::clock::Clock;
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
@@ -44,25 +42,21 @@ use crate::engine::coordinator::CoordinatorState;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
+use crate::http::admin::Ops;
+use crate::http::console;
 use crate::metrics::Metrics;
 use crate::net::{NetLimits, Network};
 use crate::runtime::broker::{Broker, Identity};
-use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
-use crate::runtime::disk_space::SpaceMonitor;
 use crate::runtime::events::{Events, TxnTracer};
 use crate::runtime::faults::Faults;
 use crate::runtime::group_commit::{self, GroupCommit};
 use crate::runtime::history::History;
-use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::partition::PartitionSettings;
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
-use crate::runtime::retention::{self, SweepMessage};
 use crate::runtime::router::{OnBroken, Router, RouterParts};
-use crate::runtime::scrubber::Scrubber;
-use crate::runtime::sleeper::Sleeper;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
@@ -79,11 +73,6 @@ use crate::wire::Api;
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
-/// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
-/// from this many concurrent flushes.
-const PARTITION_THREADS: usize = 16;
-/// The polling interval of the disk space thread when a test controls the clock.
-const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
 
 /// Starts a broker. When this returns, clients are served.
 pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running, StartError> {
@@ -102,7 +91,7 @@ pub(super) async fn open(
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;
     let console = ConsolePort::bind(&config.console)?;
-    let history = console.is_some().then(|| ops::history(&config, &clock));
+    let history = console.is_some().then(|| console::history(&config, &clock));
 
     // 2. Lock the data directory and read the keys.
     kafka_volume::refuse(&config.data_dir)?;
@@ -148,11 +137,8 @@ pub(super) async fn open(
         tasks.spawn(crate::net::serve(listener, name, security, Arc::clone(&network), stopping.clone()));
     }
     let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
-    let operations =
-        Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), bound, traces).with_history(history));
-    tasks.spawn(ops::watch_open_transactions(Arc::clone(&operations), stopping.clone()));
-    tasks.spawn(ops::open_queued_partitions(Arc::clone(&operations), stopping.clone()));
-    http_tls.serve(admin, console, operations, network, &mut tasks, stopping);
+    let ops = Ops::new(Arc::clone(&broker), config, bound, traces, history);
+    http_tls.serve(admin, console, Arc::new(ops), network, &mut tasks, stopping);
     broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
     Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, tasks, threads, _lock: lock })
 }
@@ -369,7 +355,7 @@ fn start_owners(
     };
     let router = Arc::new(Router::new(partitions, router_parts));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
-    let mut threads = spawn_threads(coordinator, config, &clock, &router)?;
+    let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
     threads.spawn_sleepers(config, &clock, disk)?;
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
@@ -388,86 +374,6 @@ fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
     Some(Arc::new(Faults::new(Arc::clone(metrics))))
 }
 
-fn spawn_threads(
-    owner: Coordinator,
-    config: &Config,
-    clock: &Clock,
-    router: &Arc<Router>,
-) -> Result<Threads, StartError> {
-    let store = Arc::new(Mutex::new(None));
-    let coordinator = {
-        let (router, store) = (Arc::clone(router), Arc::clone(&store));
-        thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
-    };
-    let spawn = |name, run: fn(&Router) -> Result<(), StoreError>| {
-        let router = Arc::clone(router);
-        thread(name, move || run(&router).unwrap_or_else(|error| router.broken(&error)))
-    };
-    let journal = [
-        spawn("journal", |router| router.partitions.commits().run_writer(router))?,
-        spawn("settle", |router| router.partitions.commits().run_settler())?,
-    ];
-    let pool = {
-        let router = Arc::clone(router);
-        thread("partitions", move || router.partitions.run_pool(&router, PARTITION_THREADS))?
-    };
-    let (sweeps, messages) = channel();
-    let sweeper = {
-        let (clock, router, levels) = (clock.clone(), Arc::clone(router), config.broker_levels());
-        let interval_ms = config.topics.retention_check_interval_ms;
-        thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
-    };
-    let (waker, woken) = (Arc::downgrade(router), sweeps.clone());
-    clock.subscribe(Box::new(move || {
-        if let Some(router) = waker.upgrade() {
-            router.to_coordinator(CoordinatorMessage::Wake);
-        }
-        // The send fails only after shutdown.
-        drop(woken.send(SweepMessage::Wake));
-    }));
-    let (router, sleepers) = (Arc::clone(router), Vec::new());
-    Ok(Threads { router, coordinator, store, journal, pool, sweeper, sweeps, sleepers, space_monitor: None })
-}
-
-impl Threads {
-    /// Starts the cleaner and the scrubber.
-    fn spawn_sleepers(&mut self, config: &Config, clock: &Clock, disk: Arc<dyn Disk>) -> Result<(), StartError> {
-        let sleeper = || {
-            let (sender, messages) = channel();
-            let woken = sender.clone();
-            // The send fails only after the thread has ended.
-            clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
-            (sender, Sleeper::new(clock.clone(), messages))
-        };
-        let ((sender, waits), began_mono_ms) = (sleeper(), clock.now().mono_ms);
-        let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
-        self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
-        let (sender, waits) = sleeper();
-        let scrubber = Scrubber::new(config.storage.clone(), disk, Arc::clone(&self.router), waits);
-        self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
-        Ok(())
-    }
-
-    /// Measures the disk once before clients are served, then periodically on a new thread.
-    fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
-        let (mut watch, router, clock) =
-            (SpaceMonitor::new(space, self.sweeps.clone()), Arc::clone(&self.router), clock.clone());
-        let mut next = watch.measure(clock.now(), &router);
-        let (stop, stopped) = channel();
-        let thread = thread("disk-space", move || {
-            loop {
-                let wait = clock.sleep_until(next).unwrap_or(MANUAL_CLOCK_POLL);
-                if !matches!(stopped.recv_timeout(wait), Err(RecvTimeoutError::Timeout)) {
-                    return;
-                }
-                next = watch.turn(clock.now(), &router);
-            }
-        })?;
-        self.space_monitor = Some((stop, thread));
-        Ok(())
-    }
-}
-
 /// Step 9: builds the request handlers and the network layer. `bound` holds the actual port of each listener.
 fn network(
     config: &Arc<Config>,
@@ -481,7 +387,7 @@ fn network(
         advertised.extend(address.map(|address| (name.clone(), address.host, address.port)));
     }
     let ctx = Ctx { broker: Arc::clone(broker), config: Arc::clone(config), advertised };
-    let observer = Arc::new(ops::ConnectionObserver::new(Arc::clone(broker), WrongListener::new(config, bound)));
+    let observer = Arc::new(ConnectionObserver::new(Arc::clone(broker), WrongListener::new(config, bound)));
     let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
     Network::new(Arc::new(handlers), observer, NetLimits::new(config))
 }
@@ -489,11 +395,4 @@ fn network(
 /// Returns the span for a stage of startup, if tracing is enabled.
 pub(super) fn stage(traces: Option<&Arc<Traces>>, name: &'static str) -> Span {
     traces.map_or_else(Span::none, |_| telemetry::stage(name))
-}
-
-pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {
-    std::thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(work)
-        .map_err(|error| StartError(format!("thread {name} cannot start: {error}")))
 }

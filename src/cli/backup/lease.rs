@@ -9,9 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
-use crate::http::backup::{BackupLease, BackupStart, BackupStep};
-use crate::http::v1::Problem;
+use crate::http::admin::backup::{BackupLease, BackupStart, BackupStep};
+use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the broker may take to find a consistent point in time.
@@ -103,10 +102,6 @@ impl Drop for Lease {
 
 fn send_step<T: DeserializeOwned>(admin: &AdminAccess, step: BackupStep, timeout: Duration) -> Result<T, String> {
     let request = AdminRequest { method: "POST", path: &step.path(), operator: Some(&admin.operator) };
-    let AdminResponse { status, body } = call_admin(&admin.port, &request, timeout).map_err(AdminError::with_advice)?;
-    if status != 200 {
-        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
-        return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
-    }
+    let body = call_admin(&admin.port, &request, timeout).map_err(AdminError::with_advice)?.success()?;
     serde_json::from_str(&body).map_err(|error| format!("the broker's response is invalid: {error}"))
 }

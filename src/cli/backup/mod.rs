@@ -21,11 +21,11 @@ use std::time::Duration;
 use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use crate::cli::{Credentials, values};
+use crate::cli::{Credentials, size, values};
 use crate::clock::Clock;
 use crate::config::HostPort;
 use crate::engine::log::segments::{FileKind, file_name};
-use crate::http::backup::{BackupLease, BackupStart};
+use crate::http::admin::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
 use crate::store::meta::accept_backup;
 use crate::store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
@@ -82,7 +82,11 @@ pub fn backup(
         manifest.files.append(&mut partition.copied);
         if clock.exact().saturating_sub(last_progress) > PROGRESS_INTERVAL {
             last_progress = clock.exact();
-            print_progress(&format!("{done} of {} partitions, {}", begun.partitions.len(), size(manifest.bytes())));
+            print_progress(&format!(
+                "{done} of {} partitions, {}",
+                begun.partitions.len(),
+                size::whole(manifest.bytes())
+            ));
         }
     }
     let held = lease.end().map_err(|why| format!("the copy is incomplete and is removed: {why}"))?;
@@ -109,9 +113,9 @@ pub fn backup(
          paused for {:.1} ms\n",
         target.display(),
         manifest.partitions,
-        size(manifest.bytes()),
+        size::whole(manifest.bytes()),
         manifest.timestamp(),
-        size(shared),
+        size::whole(shared),
         clock.exact().saturating_sub(began).as_secs_f64(),
         begun.pause_ms,
     ))
@@ -209,15 +213,6 @@ fn interruptible() -> Result<Arc<AtomicBool>, String> {
 
 fn print_progress(text: &str) {
     drop(writeln!(io::stderr(), "oncelog: {text}"));
-}
-
-fn size(bytes: u64) -> String {
-    match bytes {
-        0..1_000 => format!("{bytes} bytes"),
-        1_000..1_000_000 => format!("{} kB", bytes / 1_000),
-        1_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        10_000_000_000.. => format!("{} GB", bytes / 1_000_000_000),
-    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::manifest::BackupFile;
 use crate::engine::TopicId;
 use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
 use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
-use crate::http::backup::PartitionFiles;
+use crate::http::admin::backup::PartitionFiles;
 use crate::store::disk::Disk;
 use crate::store::log::TxnIndexCopies;
 use crate::store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};

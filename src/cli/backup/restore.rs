@@ -104,7 +104,7 @@ pub fn restore(
         "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
          run since may have seen more than is there now: docs/backup.md says which to restart.\n",
         manifest.partitions,
-        size(manifest.bytes()),
+        size::whole(manifest.bytes()),
         manifest.timestamp(),
         manifest.cluster_id,
     ))

@@ -1,7 +1,7 @@
 use std::io::IoSlice;
 
 use super::*;
-use crate::http::backup::CutSegment;
+use crate::http::admin::backup::CutSegment;
 
 #[test]
 fn the_brokers_truncations_are_repeated_in_the_copy() {

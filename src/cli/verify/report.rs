@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::cli::size;
 use crate::clock::Clock;
 use crate::store::log::{Finding, FindingKind};
 
@@ -107,7 +108,7 @@ impl Report {
             plural(partitions),
             grouped(self.records),
             plural(self.records),
-            size(self.bytes)
+            size::decimal(self.bytes)
         )
     }
 }
@@ -131,17 +132,8 @@ impl<'a> Progress<'a> {
         if now.saturating_sub(self.last_printed) > PROGRESS_INTERVAL {
             self.last_printed = now;
             // A failure to print progress does not affect the report.
-            drop(writeln!(io::stderr(), "{} of {} read", size(self.read), size(self.total)));
+            drop(writeln!(io::stderr(), "{} of {} read", size::decimal(self.read), size::decimal(self.total)));
         }
-    }
-}
-
-/// Formats a size in the largest unit that it reaches.
-fn size(bytes: u64) -> String {
-    let units = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
-    match units.iter().find(|(unit, _)| bytes >= *unit) {
-        Some((unit, name)) => format!("{}.{} {name}", bytes / unit, bytes % unit / (unit / 10)),
-        None => format!("{bytes} bytes"),
     }
 }
 
@@ -163,10 +155,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_and_sizes_are_formatted() {
+    fn numbers_are_formatted() {
         let numbers = [0, 999, 1_000, 1_234_567].map(grouped);
         assert_eq!(numbers, ["0", "999", "1,000", "1,234,567"]);
-        let sizes = [0, 999, 1_000, 3_249_000_000].map(size);
-        assert_eq!(sizes, ["0 bytes", "999 bytes", "1.0 kB", "3.2 GB"]);
     }
 }

@@ -3,14 +3,13 @@
 use std::io::Read;
 
 use flate2::read::GzDecoder;
-use http_body_util::Full;
-use hyper::body::Bytes;
+use hyper::StatusCode;
 use hyper::header::{CACHE_CONTROL, CONTENT_ENCODING, ETAG, HeaderValue, IF_NONE_MATCH, VARY};
 use hyper::http::request::Parts;
-use hyper::{Response, StatusCode};
 
-use super::{ApiError, Backend, accepts_gzip};
-use crate::http::build_response;
+use super::ApiError;
+use super::port::accepts_gzip;
+use crate::http::response::{FullResponse, build_response};
 
 struct File {
     path: &'static str,
@@ -20,7 +19,7 @@ struct File {
 
 include!(concat!(env!("OUT_DIR"), "/console.rs"));
 
-pub(super) fn serve(request: &Parts, backend: &dyn Backend) -> Result<Response<Full<Bytes>>, ApiError> {
+pub(super) fn serve(request: &Parts) -> Result<FullResponse, ApiError> {
     let path = request.uri.path();
     if path == "/" {
         return index(request);
@@ -28,7 +27,7 @@ pub(super) fn serve(request: &Parts, backend: &dyn Backend) -> Result<Response<F
     let wanted = path.strip_prefix(&format!("/{HASH}/"));
     let file = FILES.iter().find(|file| Some(file.path) == wanted);
     let file = file.ok_or_else(|| ApiError::unknown("There is nothing here. The console is at /."))?;
-    if let Some(source) = backend.source_file(file.path) {
+    if let Some(source) = source_file(file.path) {
         return Ok(build_response(StatusCode::OK, file.content_type, source));
     }
     let mut response = build_response(StatusCode::OK, file.content_type, file.gzip);
@@ -44,7 +43,16 @@ pub(super) fn serve(request: &Parts, backend: &dyn Backend) -> Result<Response<F
     Ok(response)
 }
 
-fn index(request: &Parts) -> Result<Response<Full<Bytes>>, ApiError> {
+/// In a debug build, reads an embedded file from the source tree, so that a reload shows an edit.
+fn source_file(path: &str) -> Option<Vec<u8>> {
+    if !cfg!(debug_assertions) {
+        return None;
+    }
+    // Without the source tree, the embedded file is served.
+    std::fs::read_to_string(format!("{}/console/{path}", env!("CARGO_MANIFEST_DIR"))).map(String::into_bytes).ok()
+}
+
+fn index(request: &Parts) -> Result<FullResponse, ApiError> {
     let tag: HeaderValue = format!("\"{HASH}\"").parse().map_err(ApiError::internal)?;
     let is_cached = request.headers.get(IF_NONE_MATCH) == Some(&tag);
     let (status, body) = if is_cached { (StatusCode::NOT_MODIFIED, "") } else { (StatusCode::OK, INDEX) };

@@ -1,46 +1,150 @@
-//! A response body of server-sent events.
+//! Streams new records of a topic. Each offset is either sent once or counted in a gap.
 
-use std::convert::Infallible;
-use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::sync::Arc;
+use std::time::Duration;
 
-use hyper::body::{Body, Bytes, Frame};
-use hyper::header::HeaderValue;
-use hyper::{Response, StatusCode};
-use tokio::sync::mpsc::Receiver;
+use serde::Serialize;
+use serde_json::json;
+use tokio::sync::mpsc::{self, Sender};
+use tokio::time::{Instant, sleep, timeout};
 
-use crate::http::build_response;
+use super::events::Event;
+use super::parameters::{MAX_ROWS, Positions, Rows};
+use super::records::Bounds;
+use super::routes::{ReadRoute, get, read};
+use super::scan::{Cursor, Direction};
+use super::{ApiError, ApiReply, ApiResult, Console};
+use crate::api::join::first;
+use crate::engine::Refusal;
+use crate::engine::access::Operation;
+use crate::engine::catalog::Topic;
+use crate::http::Caller;
+use crate::runtime::broker::Readable;
 
-pub(crate) struct Event {
-    pub(crate) name: &'static str,
-    /// The value that a client sends as `Last-Event-ID` to resume after this event.
-    pub(crate) id: String,
-    /// JSON on one line.
-    pub(crate) data: Vec<u8>,
+pub(super) const MAX_STREAMS: usize = 16;
+/// The rate limit allows one row in this time (200 a second), with bursts of up to one page.
+const ROW_MS: u128 = 5;
+/// The shortest time between two pages.
+const PAUSE: Duration = Duration::from_millis(250);
+/// A quiet stream looks for new partitions this often, and repeats `ends` so that proxies keep it open.
+const KEEP_ALIVE: Duration = Duration::from_secs(2);
+
+pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
+    let (resume, partition, cut) = (given.resume()?, given.partition()?, given.cut()?);
+    read(
+        caller.needs_on_topic(Operation::Read, topic),
+        Arc::clone(console).follow(topic, partition, cut, resume, caller),
+    )
+})];
+
+struct LiveStream {
+    console: Arc<Console>,
+    caller: Caller,
+    topic: Arc<Topic>,
+    partition: Option<i32>,
+    cut: usize,
+    /// The next offset of each partition.
+    positions: Positions,
+    events: Sender<Event>,
 }
 
-/// The body ends when the sender is dropped. Dropping the body signals to the sender that the client has disconnected.
-pub(super) struct Stream(Receiver<Event>);
-
-pub(super) fn response(events: Receiver<Event>) -> Response<Stream> {
-    let mut response = build_response(StatusCode::OK, "text/event-stream", "").map(|_| Stream(events));
-    // Without this header, nginx buffers the events.
-    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
-    response
+impl Console {
+    async fn follow(
+        self: Arc<Self>,
+        topic: &str,
+        partition: Option<i32>,
+        cut: usize,
+        resume: Option<Positions>,
+        caller: &Caller,
+    ) -> ApiResult {
+        let (topic, parts) = (self.topic(topic)?, self.parts(topic, partition)?);
+        let permit = Arc::clone(&self.streams).try_acquire_owned();
+        let permit = permit.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
+        let (logs, _) = self.open_logs(&parts).await?;
+        let start = |(index, log): &(i32, Readable)| {
+            let end = log.published.high_watermark;
+            // A partition is new, and is read from 0, if the client has no position in it or one beyond its end.
+            let resumed =
+                |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
+            (*index, resume.as_ref().map_or(end, resumed))
+        };
+        let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
+        let live = LiveStream {
+            console: Arc::clone(&self),
+            caller: caller.clone(),
+            topic,
+            partition,
+            cut,
+            positions,
+            events: events.clone(),
+        };
+        #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the broker")]
+        tokio::spawn(async move {
+            tokio::select! {
+                // The browser reconnects and then receives the error.
+                Err(why) = live.run() => tracing::debug!(why.sentence, "a stream of the console ended"),
+                () = events.closed() => {}
+                () = self.broker.stopping() => {}
+            }
+            drop(permit);
+        });
+        Ok(ApiReply::Events(stream))
+    }
 }
 
-impl Body for Stream {
-    type Data = Bytes;
-    type Error = Infallible;
+impl LiveStream {
+    async fn run(mut self) -> Result<(), ApiError> {
+        let (mut allowed, mut since) = (MAX_ROWS, Instant::now());
+        loop {
+            let parts = self.console.parts(self.topic.name.as_str(), self.partition)?;
+            self.console.broker.catalog().topic_by_id(self.topic.id).ok_or(Refusal::UnknownTopicOrPartition)?;
+            let (logs, _) = self.console.open_logs(&parts).await?;
+            // Rights are checked after the views were taken, so no record written after a revocation or sign-out is
+            // sent.
+            self.caller = self.caller.renewed(&self.console.broker)?;
+            self.caller.needs_on_topic(Operation::Read, self.topic.name.as_str())?;
+            let left_out = parts.len() - logs.len();
+            let ends: Vec<Bounds> = logs.iter().map(|(index, log)| Bounds::of(*index, &log.published)).collect();
+            self.send("ends", json!({ "partitions": ends, "partitions_left_out": left_out })).await?;
+            let changes = logs.iter().map(|(_, log)| (log.published, log.watch())).collect::<Vec<_>>();
+            let earned = std::mem::replace(&mut since, Instant::now()).elapsed().as_millis() / ROW_MS;
+            allowed = allowed.saturating_add(usize::try_from(earned).unwrap_or(MAX_ROWS)).min(MAX_ROWS);
+            allowed -= self.catch_up(logs, allowed).await?;
+            sleep(PAUSE).await;
+            // A watch that fails belongs to a deleted partition, which the next round finds out.
+            let changes = changes
+                .into_iter()
+                .map(|(seen, mut watch)| async move { watch.wait_for(|now| *now != seen).await.is_ok() });
+            timeout(KEEP_ALIVE, first(changes.collect())).await.unwrap_or_default();
+        }
+    }
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        self.0.poll_recv(context).map(|event| {
-            let Event { name, id, data } = event?;
-            let head = format!("event: {name}\nid: {id}\ndata: ");
-            Some(Ok(Frame::data([head.as_bytes(), &data, b"\n\n"].concat().into())))
-        })
+    /// Sends the newest `limit` of the new rows, and returns how many were sent.
+    async fn catch_up(&mut self, logs: Vec<(i32, Readable)>, limit: usize) -> Result<usize, ApiError> {
+        let (mut reached, mut cursors, mut deleted) = (self.positions.clone(), Vec::new(), 0);
+        for (index, log) in logs {
+            let view = log.published;
+            let from = reached.0.insert(index, view.high_watermark).unwrap_or(0);
+            deleted += (view.log_start - from).max(0);
+            cursors.push(Cursor::new(index, log, from.max(view.log_start)..view.high_watermark));
+        }
+        if reached.0 == self.positions.0 {
+            return Ok(0);
+        }
+        let rows = Rows { limit, search: String::new(), only_committed: false, cut: self.cut };
+        let (mut page, _) = self.console.read_page(cursors, Direction::Backward, rows, &self.caller).await?;
+        let skipped = deleted + page.unread + page.scan.too_large;
+        if skipped > 0 {
+            self.send("gap", json!({ "skipped": skipped })).await?;
+        }
+        page.items.reverse();
+        (self.positions, page.next) = (reached, None);
+        self.send("rows", &page).await?;
+        Ok(page.items.len())
+    }
+
+    async fn send(&self, name: &'static str, data: impl Serialize) -> Result<(), ApiError> {
+        let event = Event { name, id: self.positions.to_string(), data: self.console.json(data)? };
+        self.events.send(event).await.map_err(ApiError::internal)
     }
 }

@@ -5,10 +5,8 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use http_body_util::Full;
-use hyper::body::Bytes;
+use hyper::StatusCode;
 use hyper::header::{COOKIE, HeaderMap, SET_COOKIE};
-use hyper::{Response, StatusCode};
 use serde::Deserialize;
 
 use super::ApiError;
@@ -18,11 +16,11 @@ use crate::engine::access::{Permissions, Principal};
 use crate::http::attempts::Attempts;
 use crate::http::caller::{Caller, Identity};
 use crate::http::origin::{header, is_loopback};
+use crate::http::response::{FullResponse, json};
 use crate::http::sessions::Sessions;
-use crate::http::v1::json;
 use crate::runtime::broker::Broker;
 
-type SignInResult = Result<Response<Full<Bytes>>, ApiError>;
+type SignInResult = Result<FullResponse, ApiError>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -32,8 +30,8 @@ struct Credentials {
 }
 
 /// Authenticates requests on the console's port.
-pub(crate) struct SignIn {
-    pub(super) config: Arc<Config>,
+pub(super) struct SignIn {
+    config: Arc<Config>,
     broker: Arc<Broker>,
     /// Browsers share cookies between the ports of a host, so each cluster has a name of its own.
     cookie_name: String,
@@ -42,7 +40,7 @@ pub(crate) struct SignIn {
 }
 
 impl SignIn {
-    pub(crate) fn new(config: Arc<Config>, broker: Arc<Broker>) -> Self {
+    pub(super) fn new(config: Arc<Config>, broker: Arc<Broker>) -> Self {
         let cluster = BASE64_URL_SAFE_NO_PAD.encode(sha256(broker.identity().cluster_id.as_bytes()));
         let (cookie_name, attempts) = (format!("oncelog-{cluster:.8}"), Attempts::new("console", &config));
         Self { config, broker, cookie_name, sessions: Sessions::default(), attempts }

@@ -1,0 +1,200 @@
+//! `/v1/faults` injects and lifts faults for testing applications.
+
+use serde::{Deserialize, Serialize};
+
+use super::fault_request::FaultRequest;
+use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
+use super::transactions::unavailable;
+use super::{Ops, State};
+use crate::engine::access::Operation;
+use crate::engine::{Now, TransactionalId};
+use crate::http::ApiError;
+use crate::http::v1::{ActionReport, OpsError, Page, Requester};
+use crate::metrics::FaultKind;
+use crate::runtime::declared::planned;
+use crate::runtime::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
+use crate::wire::{Api, codes};
+
+/// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
+pub(super) const ROUTES: &[Route] = &[
+    get("/v1/faults", Right::OnCluster(Operation::Alter), |call| Box::pin(list(call))),
+    post("/v1/faults/{name..}", Right::OnCluster(Operation::Alter), |call| Box::pin(inject(call))),
+];
+
+/// The error message when fault injection is disabled.
+const DISABLED: &str = "faults on demand are switched off: start a broker for tests with faults.enabled = true \
+                              (ONCELOG_FAULTS__ENABLED=true), and ask there";
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum FaultResponse {
+    /// A transaction was timed out, or its producer was fenced.
+    Acted(Box<ActionReport>),
+    Added(FaultView),
+    Lifted(Page<FaultView>),
+    /// The broker was reset.
+    Emptied(ResetReport),
+}
+
+/// The counts of what a reset deleted.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ResetReport {
+    pub topics: usize,
+    pub partitions: usize,
+    pub groups: usize,
+    pub open_transactions: usize,
+    pub took_ms: f64,
+}
+
+/// An active fault.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FaultView {
+    /// The number with which the fault can be lifted.
+    pub number: u64,
+    /// The name of the fault, as in the request path.
+    pub fault: String,
+    /// The API whose requests are affected.
+    pub api: Option<String>,
+    /// The error that those requests receive.
+    pub error: Option<String>,
+    /// The affected transactional id, or `null` for all.
+    pub transactional_id: Option<String>,
+    /// The affected client, or `null` for all.
+    pub client_id: Option<String>,
+    /// How many more times the fault triggers.
+    pub left: u32,
+    /// The time until the fault expires, even if it has not triggered.
+    pub ends_in_ms: i64,
+    pub operator: String,
+}
+
+impl FaultView {
+    fn of(active: ActiveFault, now: Now) -> Self {
+        let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
+        let name = fault.name();
+        let (requests, code) = match fault {
+            Fault::HoldMarkers { id, .. } => (Err(id), None),
+            Fault::LoseAnswer(requests) => (Ok(requests), None),
+            Fault::Error(requests, code) => (Ok(requests), Some(code)),
+            Fault::DiskFull => (Err(None), None),
+        };
+        let (api, transactional_id, client_id) = match requests {
+            Ok(RequestPattern { api, transactional_id, client_id }) => {
+                (Api::from_key(api), transactional_id, client_id)
+            }
+            Err(id) => (None, id.map(|id| id.to_string()), None),
+        };
+        Self {
+            number,
+            fault: name.to_owned(),
+            api: api.map(|api| api.name().to_owned()),
+            error: code.map(|code| codes::name_of(code).unwrap_or_else(|| code.to_string())),
+            transactional_id,
+            client_id,
+            left,
+            ends_in_ms: until_mono_ms.saturating_sub(now.mono_ms).max(0),
+            operator,
+        }
+    }
+}
+
+async fn list(call: Call) -> RouteResult {
+    ok(&Page::whole(active(&call.state)?))
+}
+
+async fn inject(call: Call) -> RouteResult {
+    active(&call.state)?;
+    let requester = call.requester()?;
+    let request = FaultRequest::of(&call.name, call.query()).map_err(ApiError::invalid)?;
+    let mut done = call.ops()?.execute_fault(request, requester).await.map_err(refused)?;
+    if let FaultResponse::Acted(acted) = &mut done {
+        call.caller.redact(&mut acted.transaction);
+    }
+    ok(&done)
+}
+
+/// Fails if fault injection is disabled.
+fn active(state: &State) -> Result<Vec<FaultView>, ApiError> {
+    let State::Running(ops) = state else { return Ok(Vec::new()) };
+    let (faults, now) = (ops.broker.faults().ok_or_else(|| ApiError::forbidden(DISABLED))?, ops.broker.clock().now());
+    Ok(faults.active(now).into_iter().map(|active| FaultView::of(active, now)).collect())
+}
+
+impl Ops {
+    /// Executes the request, and writes it and its result to the audit log.
+    async fn execute_fault(&self, request: FaultRequest, requester: Requester) -> Result<FaultResponse, OpsError> {
+        let Requester { operator, address } = requester;
+        let fault = request.name();
+        tracing::warn!(target: "oncelog::audit", fault, ?operator, address, "fault requested");
+        let result = self.apply_fault(request, operator.clone()).await;
+        match &result {
+            Ok(FaultResponse::Added(FaultView { number, api, error, transactional_id, client_id, .. })) => {
+                tracing::warn!(
+                    target: "oncelog::audit", number, fault, api, error, ?transactional_id, ?client_id, ?operator,
+                    "fault active"
+                )
+            }
+            Ok(FaultResponse::Acted(acted)) => tracing::warn!(
+                target: "oncelog::audit", fault, transactional_id = ?acted.transaction.transactional_id, ?operator,
+                "the fault has taken effect"
+            ),
+            Ok(FaultResponse::Emptied(_) | FaultResponse::Lifted(_)) => {
+                tracing::warn!(target: "oncelog::audit", fault, ?operator, "done");
+            }
+            Err(why) => tracing::warn!(target: "oncelog::audit", fault, ?operator, ?why, "the fault is refused"),
+        }
+        result
+    }
+
+    async fn apply_fault(&self, request: FaultRequest, operator: String) -> Result<FaultResponse, OpsError> {
+        let metrics = self.broker.metrics();
+        match request {
+            FaultRequest::TimeOut(id) => {
+                let timing_out = self.broker.time_out_txn(TransactionalId::from(id.as_str()));
+                let acted = self.run_action(&id, "timeout", timing_out).await?;
+                metrics.fault(FaultKind::Timeout);
+                Ok(FaultResponse::Acted(Box::new(acted)))
+            }
+            FaultRequest::Fence(id) => {
+                let fencing = self.broker.fence_producer(TransactionalId::from(id.as_str()), self.max_timeout_ms());
+                let acted = self.run_action(&id, "fence", fencing).await?;
+                metrics.fault(FaultKind::Fence);
+                Ok(FaultResponse::Acted(Box::new(acted)))
+            }
+            FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
+            FaultRequest::Inject { fault, count, lasts_ms } => {
+                let (now, spec) =
+                    (self.broker.clock().now(), FaultSpec { fault, count, duration_ms: lasts_ms, operator });
+                let added = self.broker.faults().and_then(|faults| faults.add(spec, now));
+                let full = || OpsError::Conflict(format!("{MAX_FAULTS} faults are active already: lift some"));
+                added.map(|added| FaultResponse::Added(FaultView::of(added, now))).ok_or_else(full)
+            }
+            FaultRequest::Lift(number) => {
+                let lifted = self.broker.remove_faults(number).await.map_err(unavailable)?;
+                if let Some(number) = number.filter(|_| lifted.is_empty()) {
+                    return Err(OpsError::Conflict(format!("no fault {number} is active: it may have ended")));
+                }
+                let now = self.broker.clock().now();
+                let items = lifted.into_iter().map(|lifted| FaultView::of(lifted, now));
+                Ok(FaultResponse::Lifted(Page::whole(items.collect())))
+            }
+        }
+    }
+
+    async fn reset_broker(&self) -> Result<ResetReport, OpsError> {
+        let clock = self.broker.clock();
+        let began = clock.exact();
+        let declared = planned(&self.broker, &self.config.create_topics);
+        let declared = declared.map_err(|error| OpsError::Conflict(format!("nothing is reset: {error}")))?;
+        let emptied = self.broker.reset(declared).await.map_err(unavailable)?;
+        let took = clock.exact().saturating_sub(began);
+        self.broker.metrics().fault(FaultKind::Reset);
+        Ok(ResetReport {
+            topics: emptied.topics,
+            partitions: emptied.parts.len(),
+            groups: emptied.groups,
+            open_transactions: emptied.open.len(),
+            took_ms: took.as_secs_f64() * 1_000.0,
+        })
+    }
+}

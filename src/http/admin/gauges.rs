@@ -1,0 +1,213 @@
+//! The gauges that are computed from the broker's state at each scrape.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Ops;
+use crate::engine::{Offset, PartitionId, TopicName};
+use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
+use crate::runtime::messages::CoordinatorGauges;
+use crate::runtime::partition::published::{Availability, Published};
+
+/// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
+const LATE_GRACE_MS: i64 = 300_000;
+
+/// The totals from one pass over all partitions.
+#[derive(Default)]
+struct PartitionTotals {
+    lags: BTreeMap<TopicName, StableLag>,
+    held: HeldBack,
+    sizes: LogSizes,
+}
+
+impl Ops {
+    pub(super) async fn set_gauges(&self) {
+        self.broker.metrics().set_ready(self.broker.readiness().ready);
+        if let Some(traces) = &self.traces {
+            self.broker.metrics().trace_spans_dropped(traces.take_dropped());
+        }
+        self.set_partition_gauges();
+        let Ok(gauges) = self.broker.gauges().await else { return };
+        self.set_coordinator_gauges(&gauges);
+        if self.set_lag_gauges().await {
+            self.broker.metrics().show_state();
+        }
+    }
+
+    /// Sets the gauges that come from the partitions and the catalog.
+    fn set_partition_gauges(&self) {
+        let (broker, metrics) = (&self.broker, self.broker.metrics());
+        let catalog = broker.catalog();
+        metrics.set_catalog(to_u64(catalog.len()), to_u64(catalog.partition_count()));
+        metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
+        for topic in catalog.iter() {
+            // This creates the series at 0, so that a rate includes the topic's first batch.
+            drop(metrics.topic(&topic.name));
+        }
+        let totals = self.scan_partitions();
+        metrics.set_held_back(&totals.held);
+        metrics.set_log_sizes(&totals.sizes);
+        if let Err(error) = metrics.set_stable_lag(totals.lags.into_iter().collect()) {
+            tracing::warn!(%error, "cannot export the lag of last stable offsets");
+        }
+        let damaged = broker.router().partitions.damaged_parts();
+        metrics.set_partitions_offline(i64::try_from(damaged.len()).unwrap_or(i64::MAX));
+        let name = |part: PartitionId| catalog.part(part).map(|(topic, index)| (topic.name.clone(), index));
+        if let Err(error) = metrics.set_damaged_partitions(&damaged.into_iter().filter_map(name).collect::<Vec<_>>()) {
+            tracing::warn!(%error, "cannot export the damaged partitions");
+        }
+        let (sessions, evicted) = broker.fetch_session_counts();
+        metrics.set_fetch_sessions(to_u64(sessions), evicted);
+    }
+
+    fn scan_partitions(&self) -> PartitionTotals {
+        // The lock is taken before the first view, so that concurrent scrapes compare their views in order.
+        let mut before = self.last_high_watermarks.lock();
+        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let (mut totals, mut views) = (PartitionTotals::default(), BTreeMap::new());
+        for topic in catalog.iter() {
+            totals.lags.insert(topic.name.clone(), StableLag::default());
+        }
+        totals.sizes.unverified_bytes = self.broker.router().partitions.unverified_bytes();
+        for (part, slot) in self.broker.router().partitions.all() {
+            let Some((topic, _)) = catalog.part(part) else { continue };
+            let view = slot.shared.published();
+            if view.availability != Availability::Open && !holds_back(&view) {
+                continue;
+            }
+            widen(totals.lags.entry(topic.name.clone()).or_default(), &view, now.wall_ms);
+            totals.held.partitions = totals.held.partitions.saturating_add(u64::from(holds_back(&view)));
+            totals.held.late = totals.held.late.saturating_add(u64::from(self.is_late(&view, now.wall_ms)));
+            if view.availability != Availability::Open {
+                continue;
+            }
+            totals.held.producers = totals.held.producers.saturating_add(to_u64(slot.shared.producers()));
+            if let Some(reader) = slot.shared.reader() {
+                totals.sizes.bytes = totals.sizes.bytes.saturating_add(reader.bytes());
+                totals.sizes.segments = totals.sizes.segments.saturating_add(to_u64(reader.segment_count()));
+            }
+            views.insert(part, view);
+        }
+        self.check_invariants(&mut before, &views);
+        totals
+    }
+
+    /// Returns whether the partition has an open transaction that the broker should have aborted.
+    pub(super) fn is_late(&self, view: &Published, wall_ms: i64) -> bool {
+        let max_timeout_ms = self.config.transactions.max_timeout_ms;
+        view.oldest_open
+            .is_some_and(|open| is_overdue(open.started_wall_ms, self.started_wall_ms, max_timeout_ms, wall_ms))
+    }
+
+    /// Checks that no last stable offset exceeds its high watermark, and that no high watermark fell since the last
+    /// scrape.
+    fn check_invariants(&self, before: &mut BTreeMap<PartitionId, Offset>, ends: &BTreeMap<PartitionId, Published>) {
+        for (part, view) in ends {
+            if view.last_stable > view.high_watermark {
+                self.violated(Invariant::StableAboveWatermark, *part, view);
+            }
+            if before.get(part).is_some_and(|high_watermark| *high_watermark > view.high_watermark) {
+                self.violated(Invariant::WatermarkMovedBack, *part, view);
+            }
+        }
+        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect();
+    }
+
+    fn violated(&self, invariant: Invariant, part: PartitionId, view: &Published) {
+        self.broker.metrics().invariant_violated(invariant);
+        tracing::error!(
+            ?invariant,
+            part = part.0,
+            ?view,
+            "internal consistency check failed: this is a bug in oncelog"
+        );
+    }
+
+    /// Sets the gauges that come from the coordinator.
+    fn set_coordinator_gauges(&self, gauges: &CoordinatorGauges) {
+        let metrics = self.broker.metrics();
+        let states = [
+            TransactionState::Empty,
+            TransactionState::Ongoing,
+            TransactionState::PrepareCommit,
+            TransactionState::PrepareAbort,
+            TransactionState::CompleteCommit,
+            TransactionState::CompleteAbort,
+        ];
+        let signed = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
+        let counts: Vec<(TransactionState, i64)> =
+            states.into_iter().zip(gauges.txns.iter().map(|count| signed(*count))).collect();
+        metrics.set_transactions(&counts);
+        metrics.set_open(&OpenTransactions {
+            oldest_start_ms: gauges.oldest_open_wall_ms,
+            oldest_age_ms: gauges.oldest_open_age_ms,
+            markers_pending: gauges.markers_pending,
+            oldest_marker_ms: gauges.oldest_marker_ms,
+            pending_offsets: gauges.pending_offsets,
+            ids: gauges.ids,
+            exhausted_soon: gauges.exhausted_soon,
+        });
+        let states = [
+            GroupState::Empty,
+            GroupState::PreparingRebalance,
+            GroupState::CompletingRebalance,
+            GroupState::Stable,
+            GroupState::Reconciling,
+        ];
+        let counts: Vec<(GroupState, u64)> = states.into_iter().zip(gauges.groups).collect();
+        metrics.set_groups(&counts, gauges.members);
+    }
+}
+
+/// Returns whether a transaction blocks `read_committed` consumers. This includes a partition that startup could not
+/// serve because the disk was full, since its consumers wait for the same transaction.
+pub(crate) fn holds_back(view: &Published) -> bool {
+    match view.availability {
+        Availability::Open => view.last_stable < view.high_watermark,
+        Availability::Unloaded => view.oldest_open.is_some(),
+        Availability::Damaged | Availability::Gone => false,
+    }
+}
+
+/// Returns whether a transaction has exceeded the maximum timeout and the grace period. A restart resets timeouts.
+fn is_overdue(began_wall_ms: i64, broker_started_wall_ms: i64, max_timeout_ms: i64, wall_ms: i64) -> bool {
+    let timed_ms = wall_ms.saturating_sub(began_wall_ms.max(broker_started_wall_ms));
+    timed_ms > max_timeout_ms.saturating_add(LATE_GRACE_MS)
+}
+
+/// Returns the age of the oldest open transaction, or 0.
+pub(crate) fn held_ms(view: &Published, wall_ms: i64) -> i64 {
+    view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
+}
+
+fn widen(lag: &mut StableLag, view: &Published, wall_ms: i64) {
+    let records = view.high_watermark.saturating_sub(view.last_stable);
+    lag.records = lag.records.max(records);
+    if holds_back(view) {
+        let behind = Duration::from_millis(u64::try_from(held_ms(view, wall_ms)).unwrap_or(0));
+        lag.seconds = lag.seconds.max(behind.as_secs_f64());
+    }
+}
+
+fn to_u64(count: usize) -> u64 {
+    u64::try_from(count).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transaction_is_late_when_the_broker_has_had_the_time_to_abort_it() {
+        let (timeout_ms, day_ms) = (900_000, 86_400_000);
+        let limit_ms = timeout_ms + LATE_GRACE_MS;
+        for (what, began, broker_started, now, late) in [
+            ("within its time", day_ms, 0, day_ms + limit_ms, false),
+            ("beyond it", day_ms, 0, day_ms + limit_ms + 1, true),
+            ("older than a broker that has just started", 0, day_ms, day_ms + 1, false),
+            ("the broker started long ago, too", 0, day_ms, day_ms + limit_ms + 1, true),
+        ] {
+            assert_eq!(is_overdue(began, broker_started, timeout_ms, now), late, "{what}");
+        }
+    }
+}

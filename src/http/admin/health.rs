@@ -1,0 +1,60 @@
+//! The routes for probes and scrapers.
+
+use hyper::StatusCode;
+
+use super::State;
+use super::routes::{Endpoint, Route};
+use crate::engine::access::Operation;
+use crate::http::Caller;
+use crate::http::response::{FullResponse, build_response, text};
+use crate::metrics;
+use crate::runtime::readiness::Readiness;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route { method: "GET", path: "/livez", target: Endpoint::Live },
+    Route { method: "GET", path: "/readyz", target: Endpoint::Ready },
+    Route { method: "GET", path: "/metrics", target: Endpoint::Metrics },
+];
+
+impl Readiness {
+    /// Reasons name partitions and paths, so they need the right of DescribeLogDirs.
+    pub(crate) fn redacted_for(mut self, caller: Option<&Caller>) -> Self {
+        if !self.reasons.is_empty() && !caller.is_some_and(|caller| caller.may_on_cluster(Operation::Describe)) {
+            self.reasons =
+                vec!["the broker needs attention; the reasons need the right Describe on the cluster".to_owned()];
+        }
+        self
+    }
+}
+
+/// Liveness depends on nothing else, because a broker must not be restarted for not being ready.
+pub(super) fn live() -> FullResponse {
+    text(StatusCode::OK, "alive\n")
+}
+
+/// Returns 200 if clients can be served and 503 otherwise, with one line for each reason or warning.
+pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
+    let readiness = match state {
+        State::Running(ops) => ops.broker.readiness(),
+        State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
+    };
+    let readiness = readiness.redacted_for(caller);
+    let (status, first) =
+        if readiness.ready { (StatusCode::OK, "ready\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "not ready\n") };
+    let reasons = readiness.reasons.iter().flat_map(|reason| ["- ", reason, "\n"]);
+    text(status, &std::iter::once(first).chain(reasons).collect::<String>())
+}
+
+pub(super) async fn scrape(state: &State) -> FullResponse {
+    let rendered = match state {
+        State::Running(ops) => {
+            ops.set_gauges().await;
+            ops.broker.metrics().render()
+        }
+        State::Waiting { metrics, .. } => metrics.render(),
+    };
+    match rendered {
+        Ok(body) => build_response(StatusCode::OK, metrics::CONTENT_TYPE, body),
+        Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("metrics cannot be rendered: {error}\n")),
+    }
+}

@@ -1,0 +1,240 @@
+//! Computes consumer group lag, also for partitions that have not been loaded since startup.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::Ops;
+use crate::engine::catalog::Catalog;
+use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
+use crate::engine::{GroupId, Offset, PartitionId, TopicName};
+use crate::metrics::{GroupGauges, GroupLag};
+use crate::runtime::log_ends::LogEnds;
+
+/// A group without members counts as active for this long after its last commit.
+const ACTIVE_MS: i64 = 600_000;
+/// How many partitions are opened concurrently to find their end offsets.
+const OPENED_AT_ONCE: usize = 4;
+/// How long a scrape waits for partitions to be opened.
+const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A group's subscriptions and committed offsets.
+#[derive(Debug, Default)]
+struct GroupOffsets {
+    /// The topics whose partitions all count, because the group assigns them to its members.
+    topics: BTreeSet<TopicName>,
+    offsets: Vec<(PartitionId, Offset)>,
+    is_active: bool,
+    assigned: AssignmentMode,
+}
+
+/// The cached offsets of unloaded partitions, and the queue of partitions that must be opened to find theirs.
+pub(super) struct EndsCache {
+    /// These offsets cannot change until the partition is loaded.
+    unloaded: Mutex<BTreeMap<PartitionId, LogEnds>>,
+    queued: watch::Sender<BTreeSet<PartitionId>>,
+}
+
+impl Default for EndsCache {
+    fn default() -> Self {
+        Self { unloaded: Mutex::default(), queued: watch::Sender::new(BTreeSet::new()) }
+    }
+}
+
+/// Opens the queued partitions, a few at a time, until `stop` becomes true.
+pub(crate) async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+    let mut queued = ops.ends_cache.queued.subscribe();
+    loop {
+        let batch: Vec<PartitionId> = tokio::select! {
+            batch = queued.wait_for(|queued| !queued.is_empty()) => match batch {
+                Ok(queued) => queued.iter().take(OPENED_AT_ONCE).copied().collect(),
+                Err(_) => return,
+            },
+            // A dropped sender also stops the task.
+            _ = stop.wait_for(|over| *over) => return,
+        };
+        let mut opening = JoinSet::new();
+        for part in batch.iter().copied() {
+            let broker = Arc::clone(&ops.broker);
+            // A partition that is damaged or lacks disk space reports that itself. The next scrape queues it again.
+            opening.spawn(async move { drop(broker.readable(part).await) });
+        }
+        opening.join_all().await;
+        ops.ends_cache.queued.send_modify(|queued| queued.retain(|part| !batch.contains(part)));
+    }
+}
+
+impl Ops {
+    /// Sets the group lag gauges. Returns false if the coordinator does not reply, as during shutdown.
+    pub(super) async fn set_lag_gauges(&self) -> bool {
+        let Some(groups) = self.group_offsets().await else { return false };
+        let catalog = self.broker.catalog();
+        let topics: BTreeSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
+        let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
+        let committed = groups.values().flat_map(|group| &group.offsets).map(|(part, _)| part);
+        let parts: BTreeSet<PartitionId> = shared.chain(committed).copied().collect();
+        let ends = self.ends_of(parts.into_iter().collect()).await;
+        if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
+            tracing::warn!(%error, "cannot export group lag");
+        }
+        true
+    }
+
+    async fn group_offsets(&self) -> Option<BTreeMap<GroupId, GroupOffsets>> {
+        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let mut groups: BTreeMap<GroupId, GroupOffsets> = BTreeMap::new();
+        for (id, reads) in self.broker.group_topics().await.ok()? {
+            let GroupTopics { topics, has_members: is_active, assigned } = reads;
+            let group = GroupOffsets { topics, offsets: Vec::new(), is_active, assigned };
+            groups.insert(id, group);
+        }
+        for ((id, part), seen) in self.broker.visible_offsets().await.ok()? {
+            let Some((topic, _)) = catalog.part(part) else { continue };
+            let group = groups.entry(id).or_default();
+            group.is_active |= now.wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS;
+            if seen.offset >= 0 {
+                group.offsets.push((part, seen.offset));
+                if group.assigned == AssignmentMode::ByGroup && !group.topics.contains(&topic.name) {
+                    group.topics.insert(topic.name.clone());
+                }
+            }
+        }
+        groups.retain(|_, group| !group.topics.is_empty() || !group.offsets.is_empty());
+        Some(groups)
+    }
+
+    /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
+    /// the background.
+    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
+        let mut ends = self.known_ends(&parts);
+        let unknown = |ends: &BTreeMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
+            parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
+        };
+        let unloaded = unknown(&ends);
+        if unloaded.is_empty() {
+            return ends;
+        }
+        let found = self.broker.closed_ends(unloaded).await;
+        self.ends_cache.unloaded.lock().extend(&found);
+        ends.extend(found);
+        let unknown = unknown(&ends);
+        if !unknown.is_empty() {
+            self.open_soon(unknown.iter().copied());
+            let mut queued = self.ends_cache.queued.subscribe();
+            drop(tokio::time::timeout(OPEN_TIMEOUT, queued.wait_for(BTreeSet::is_empty)).await);
+            ends.extend(self.known_ends(&unknown));
+        }
+        ends
+    }
+
+    /// Queues partitions to be opened in the background.
+    pub(crate) fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
+        self.ends_cache.queued.send_modify(|queued| queued.extend(parts));
+    }
+
+    /// Returns the published offsets of loaded partitions, and the cached offsets of the others.
+    fn known_ends(&self, parts: &[PartitionId]) -> BTreeMap<PartitionId, LogEnds> {
+        let (partitions, mut unloaded) = (&self.broker.router().partitions, self.ends_cache.unloaded.lock());
+        let known = |part: &PartitionId| {
+            let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared.published()));
+            if served.is_some() {
+                unloaded.remove(part);
+            }
+            Some((*part, served.or_else(|| unloaded.get(part).copied())?))
+        };
+        parts.iter().filter_map(known).collect()
+    }
+}
+
+/// Computes each group's lag. An offset below the log start lags by the whole log. So does a partition without a
+/// committed offset if the group subscribes to its topic, but not if the consumer assigns partitions itself. The lag is
+/// `None` if any end offset is unknown, because a partial sum would be too small.
+fn lags(
+    catalog: &Catalog,
+    ends: &BTreeMap<PartitionId, LogEnds>,
+    groups: &BTreeMap<GroupId, GroupOffsets>,
+) -> Vec<(GroupId, GroupGauges)> {
+    let mut topics: BTreeMap<&TopicName, Option<GroupLag>> = BTreeMap::new();
+    for name in groups.values().flat_map(|group| &group.topics) {
+        // Each topic is summed once, because many groups may read many partitions.
+        topics.entry(name).or_insert_with(|| {
+            let parts = catalog.topic(name.as_str()).map(|topic| topic.parts.as_slice()).unwrap_or_default();
+            parts.iter().map(|part| ends.get(part).map(|ends| behind(ends, ends.log_start))).sum()
+        });
+    }
+    let lag = |group: &GroupOffsets| {
+        if group.assigned == AssignmentMode::ByMember {
+            let left = |(part, offset): &(PartitionId, Offset)| Some(behind(ends.get(part)?, *offset));
+            return group.offsets.iter().map(left).sum();
+        }
+        let whole: GroupLag = group.topics.iter().map(|name| topics.get(name).copied().flatten()).sum::<Option<_>>()?;
+        let read = group.offsets.iter().filter_map(|(part, offset)| {
+            let ends = ends.get(part)?;
+            let (all, left) = (behind(ends, ends.log_start), behind(ends, *offset));
+            Some(all.without(left))
+        });
+        Some(whole.without(read.sum()))
+    };
+    let to_metric = |group: &GroupOffsets| GroupGauges { lag: lag(group), is_active: group.is_active };
+    groups.iter().map(|(id, group)| (id.clone(), to_metric(group))).collect()
+}
+
+pub(crate) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
+    let from = offset.max(ends.log_start);
+    let to = |end: Offset| u64::try_from(end.saturating_sub(from)).unwrap_or(0);
+    GroupLag { to_stable: to(ends.last_stable), to_high_watermark: to(ends.high_watermark) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::TopicId;
+    use crate::engine::catalog::{Topic, TopicSettings};
+
+    fn catalog() -> Catalog {
+        let topic = |n: u8, name: &str, parts: &[i64]| Topic {
+            id: TopicId([n; 16]),
+            name: TopicName::from(name),
+            parts: parts.iter().copied().map(PartitionId).collect(),
+            settings: TopicSettings::default(),
+            raised_epoch: None,
+        };
+        Catalog::of([topic(1, "a", &[1, 2]), topic(2, "b", &[3]), topic(3, "other", &[4])])
+    }
+
+    /// Builds a group that subscribes to `topics`. Without topics, it assigns its partitions itself.
+    fn group(topics: &[&str], offsets: &[(i64, Offset)]) -> GroupOffsets {
+        let assigned = if topics.is_empty() { AssignmentMode::ByMember } else { AssignmentMode::ByGroup };
+        let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
+        let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), *offset)).collect();
+        GroupOffsets { topics, offsets, is_active: true, assigned }
+    }
+
+    #[test]
+    fn a_group_is_behind_in_all_partitions_that_it_reads() {
+        let ends = |log_start, last_stable, high_watermark| LogEnds { log_start, last_stable, high_watermark };
+        let known = BTreeMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
+        let all = (80 + 50, 90 + 50);
+        for (what, topics, offsets, expected) in [
+            ("has read all", ["a"].as_slice(), [(1, 100), (2, 50)].as_slice(), Some((0, 0))),
+            ("has read half", &["a"], &[(1, 50), (2, 25)], Some((40 + 25, 50 + 25))),
+            ("never committed in one", &["a"], &[(1, 100)], Some((50, 50))),
+            ("subscribed, and never committed", &["a"], &[], Some(all)),
+            ("below the log's start", &["a"], &[(1, 3), (2, 0)], Some(all)),
+            ("beyond the end", &["a"], &[(1, 900), (2, 900)], Some((0, 0))),
+            ("one end is not known", &["a", "b"], &[(1, 100), (2, 50), (3, 0)], None),
+            ("a topic that is gone", &["a", "gone"], &[(1, 100)], Some((50, 50))),
+            ("chose one partition, and keeps up", &[], &[(1, 100)], Some((0, 0))),
+            ("chose one partition", &[], &[(1, 50)], Some((40, 50))),
+            ("chose one whose end is not known", &[], &[(1, 100), (3, 0)], None),
+        ] {
+            let groups = BTreeMap::from([(GroupId::from("g"), group(topics, offsets))]);
+            let lag = lags(&catalog(), &known, &groups)[0].1.lag;
+            assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_high_watermark)), expected, "{what}");
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Periodically logs warnings about open transactions, so that operators see them even without metrics.
+//!
+//! A partition is logged when its `read_committed` consumers have been blocked for a while, usually by a dead client,
+//! and again when the transaction is late, that is, open for longer than any timeout allows (KIP-664).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::Ops;
+use super::gauges::{held_ms, holds_back};
+use crate::engine::access::Permissions;
+use crate::engine::{Offset, PartitionId};
+use crate::http::v1::BlockedPartition;
+
+/// How long consumers may be blocked before a warning is logged.
+const BLOCKED_WARNING_MS: i64 = 30_000;
+/// The maximum number of blocked partitions logged per check. One more line counts the rest.
+const MAX_LINES: usize = 10;
+
+/// A partition and its last stable offset. Each pair is logged once.
+type Hold = (PartitionId, Offset);
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Checks periodically until `stop` becomes true.
+pub(crate) async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+    let (mut late, mut held) = (BTreeSet::new(), BTreeSet::new());
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            // A dropped sender also stops the task.
+            _ = stop.wait_for(|over| *over) => return,
+        }
+        ops.log_late(&mut late);
+        ops.log_blocked(&mut held).await;
+    }
+}
+
+impl Ops {
+    /// Logs the partitions that have become late since the last check, and returns their number.
+    fn log_late(&self, logged: &mut BTreeSet<PartitionId>) -> usize {
+        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let mut late = BTreeSet::new();
+        let mut count = 0_usize;
+        for (part, slot) in self.broker.router().partitions.all() {
+            let view = slot.shared.published();
+            if !self.is_late(&view, now.wall_ms) {
+                continue;
+            }
+            late.insert(part);
+            if logged.contains(&part) {
+                continue;
+            }
+            count = count.saturating_add(1);
+            let topic = catalog.part(part).map(|(topic, index)| (topic.name.clone(), index));
+            let (topic, partition) = topic.map_or((String::new(), -1), |(name, index)| (name.to_string(), index));
+            let open_ms = held_ms(&view, now.wall_ms);
+            let last_stable_offset = view.last_stable;
+            tracing::warn!(
+                %topic, partition, last_stable_offset, open_ms,
+                "a transaction is open for longer than any timeout allows, and holds readers back (`oncelog txn blocked`)"
+            );
+        }
+        *logged = late;
+        count
+    }
+
+    /// Logs the partitions that have passed `BLOCKED_WARNING_MS` since the last check, and returns their number.
+    async fn log_blocked(&self, logged: &mut BTreeSet<Hold>) -> usize {
+        let now = self.broker.clock().now();
+        let views =
+            self.broker.router().partitions.all().into_iter().map(|(part, slot)| (part, slot.shared.published()));
+        let long = views.filter(|(_, view)| holds_back(view) && held_ms(view, now.wall_ms) >= BLOCKED_WARNING_MS);
+        let held: BTreeSet<Hold> = long.map(|(part, view)| (part, view.last_stable)).collect();
+        let fresh: BTreeSet<Hold> = held.difference(logged).copied().collect();
+        *logged = held;
+        if fresh.is_empty() {
+            return 0;
+        }
+        // Without the coordinator the blocking transactions are unknown, so the next check logs these partitions.
+        let Some(blocked) = self.blocked_partitions(&Permissions::unrestricted()).await else {
+            logged.retain(|hold| !fresh.contains(hold));
+            return 0;
+        };
+        let catalog = self.broker.catalog();
+        let is_new = |blocked: &&BlockedPartition| {
+            let part = catalog.part_id(&blocked.location.topic, blocked.location.partition);
+            part.is_some_and(|part| fresh.contains(&(part, blocked.last_stable_offset)))
+        };
+        blocked.items.iter().filter(is_new).take(MAX_LINES).for_each(log_partition);
+        let more = fresh.len().saturating_sub(MAX_LINES);
+        if more > 0 {
+            tracing::warn!(partitions = more, "readers of more partitions are held back (`oncelog txn blocked`)");
+        }
+        fresh.len()
+    }
+}
+
+fn log_partition(blocked: &BlockedPartition) {
+    let BlockedPartition { location, held_records, held_ms, last_stable_offset, holder, .. } = blocked;
+    let holder = holder.as_ref();
+    let client = holder.and_then(|holder| holder.client.as_ref());
+    tracing::warn!(
+        topic = ?location.topic, partition = location.partition, last_stable_offset, held_records, held_ms,
+        transactional_id = ?holder.and_then(|holder| holder.transactional_id.as_deref()),
+        client_id = ?client.and_then(|client| client.client_id.as_deref()),
+        client_address = client.map(|client| client.address.as_str()),
+        time_left_ms = holder.and_then(|holder| holder.time_left_ms),
+        "an open transaction holds read_committed readers back"
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+    use crate::config::{Config, HostPort, ListenerName};
+    use crate::engine::batch::Header;
+    use crate::engine::batch::check::TimestampType;
+    use crate::engine::batch::samples::{Entry, assemble, encode, header};
+    use crate::engine::catalog::{CreateTopic, Creator};
+    use crate::engine::txn::Addition;
+    use crate::engine::{Producer, TransactionalId};
+    use crate::runtime::broker::{Batch, Broker};
+    use crate::server::{Dependencies, start};
+
+    fn batch(producer: Producer, id: &TransactionalId) -> Batch {
+        let written = Header {
+            attributes: 0x10,
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            base_sequence: 0,
+            ..header(1)
+        };
+        let bytes = assemble(&written, &encode(&[Entry::default()]));
+        let header = Header::read(&bytes).unwrap();
+        Batch {
+            protocol: crate::engine::partition::TxnProtocol::Classic,
+            header,
+            bytes: bytes.into(),
+            id: Some(id.clone()),
+            durable: true,
+            timestamp_type: TimestampType::CreateTime,
+        }
+    }
+
+    async fn open(broker: &Broker) {
+        let topic = CreateTopic {
+            name: "t".to_owned(),
+            partitions: Some(1),
+            replication_factor: 1,
+            assignments: Vec::new(),
+            configs: Vec::new(),
+            validate_only: false,
+            by: Creator::Client,
+        };
+        broker.create_topics(vec![topic]).await.unwrap();
+        let part = broker.catalog().part_id("t", 0).unwrap();
+        let id = TransactionalId::from("id");
+        let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();
+        broker.add_to_txn(id.clone(), producer, Addition::Parts([part].into()), None).await.unwrap();
+        broker.produce(part, batch(producer, &id), || true).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_partition_is_logged_once_when_blocked_and_once_when_late() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut config = Config::builtin();
+        config.data_dir = dir.path().join("data");
+        config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
+        config.admin.bind = HostPort::new("127.0.0.1", 0);
+        config.storage.reserve_bytes = 0;
+        let mut parts = Dependencies::real(&config);
+        let clock = Clock::manual(1_700_000_000_000);
+        parts.clock = clock.clone();
+        let running = start(config.clone(), parts).await.unwrap();
+        open(&running.broker).await;
+        // A lower maximum timeout makes the transaction late before the broker aborts it.
+        config.transactions.max_timeout_ms = 1_000;
+        let ops = Ops::new(Arc::clone(&running.broker), Arc::new(config), Vec::new(), None, None);
+        let mut logged = BTreeSet::new();
+        let mut held = BTreeSet::new();
+        clock.advance(29_000);
+        assert_eq!((ops.log_late(&mut logged), ops.log_blocked(&mut held).await), (0, 0));
+        clock.advance(1_000);
+        assert_eq!(ops.log_blocked(&mut held).await, 1, "readers have waited for 30 seconds");
+        assert_eq!(ops.log_blocked(&mut held).await, 0, "once");
+        clock.advance(271_500);
+        assert_eq!(ops.log_late(&mut logged), 1);
+        assert_eq!(ops.log_late(&mut logged), 0, "once");
+        running.crash().await;
+    }
+}

@@ -1,0 +1,127 @@
+//! Describes the broker: listeners, storage, durability and versions.
+
+use hyper::StatusCode;
+use serde_json::{Value, json};
+
+use super::routes::{FILTERED, ReadRoute, get, read};
+use super::{ApiError, ApiReply, ApiResult, Console};
+use crate::engine::access::{CLUSTER, Operation, ResourceType};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
+use crate::http::Caller;
+use crate::http::admin::gauges::holds_back;
+use crate::http::admin::transactions::is_visible;
+use crate::wire::Api;
+
+pub(super) const READS: &[ReadRoute] = &[
+    get("/v1/broker", |console, caller, _, _| read(FILTERED, console.get_broker(caller))),
+    get("/v1/listeners", |console, caller, _, _| {
+        read(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
+            let list = serde_json::to_vec(&console.ops.listeners()).map_err(ApiError::internal)?;
+            Ok(ApiReply::Json(StatusCode::OK, list))
+        })
+    }),
+];
+
+impl Console {
+    async fn get_broker(&self, caller: &Caller) -> ApiResult {
+        let (config, identity) = (&self.ops.config, self.broker.identity());
+        let readiness = self.broker.readiness().redacted_for(Some(caller));
+        let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
+        let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
+        let counts = if caller.is_unrestricted() { self.totals().await? } else { self.visible_totals(caller).await? };
+        let security = match (config.is_secured(), config.acl.enabled) {
+            (false, _) => "none",
+            (true, false) => "authentication",
+            (true, true) => "acls",
+        };
+        let listeners = self.ops.listeners().into_iter().zip(&self.ops.bound).map(|(listener, (name, _))| {
+            let (connections, misdirected) = self.broker.metrics().connections_of(name);
+            json!({
+                "name": listener.name, "bind": listener.bind, "advertised": listener.advertised,
+                "connections": connections, "wrong_door_connections": misdirected,
+            })
+        });
+        let listeners: Value = listeners.collect();
+        let offer = crate::api::offer(config, "");
+        let api =
+            |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(offer) });
+        self.reply(json!({
+            "version": env!("CARGO_PKG_VERSION"),
+            "revision": option_env!("ONCELOG_REVISION").unwrap_or("unknown"),
+            "rustc": env!("ONCELOG_RUSTC"),
+            "cluster_id": identity.cluster_id,
+            "node_id": identity.node_id,
+            "started_unix_ms": self.ops.started_wall_ms,
+            "start_took_ms": (self.broker.metrics().start_seconds() * 1_000.0).round(),
+            "ready": readiness.ready,
+            "reasons": readiness.reasons,
+            "read_only": config.console.read_only,
+            "security": security,
+            "user": caller.principal().map(|principal| principal.name()),
+            "denied": caller.denied(ResourceType::Cluster, CLUSTER),
+            "may_create_topics": caller.may_on_cluster(Operation::Create)
+                || caller.permissions.allows_any(Operation::Create, ResourceType::Topic),
+            "durability": sees_settings.then_some(config.durability.as_str()),
+            "marker_sync": sees_settings.then_some(config.marker_sync.as_str()),
+            "listeners": sees_settings.then_some(listeners),
+            "storage": storage,
+            "counts": counts,
+            "limits": sees_settings.then(|| json!({
+                "max_transaction_timeout_ms": config.transactions.max_timeout_ms,
+                "max_message_bytes": config.topics.max_message_bytes,
+            })),
+            "apis": Api::ALL.iter().map(api).collect::<Value>(),
+        }))
+    }
+
+    async fn storage(&self) -> Result<Value, ApiError> {
+        let (sizes, marks) = (self.sizes().await?, self.broker.router().partitions.space().thresholds());
+        let (total, free) = sizes.disk.unzip();
+        Ok(json!({
+            "data_dir": self.ops.config.data_dir.display().to_string(),
+            "disk_total_bytes": total,
+            "disk_free_bytes": free,
+            "low_free_bytes": marks.low,
+            "reserve_bytes": marks.reserve,
+            "log_bytes": sizes.parts.values().sum::<u64>(),
+            "fsync_p99_ms": self.broker.metrics().fsync_p99_seconds().map(|seconds| (seconds * 1e6).round() / 1e3),
+            "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
+            "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
+            "records_refused": self.broker.is_disk_low(),
+        }))
+    }
+
+    async fn visible_totals(&self, caller: &Caller) -> Result<Value, ApiError> {
+        let find = |states| TxnFilter { states, visible_to: Some(caller.permissions.clone()), ..TxnFilter::default() };
+        let (ids, _) = self.broker.find_txns(find(Vec::new())).await?;
+        let (open, _) = self.broker.find_txns(find(vec![KafkaTxnState::Ongoing])).await?;
+        let (groups, catalog) = (self.broker.list_groups().await?, self.broker.catalog());
+        let topics: Vec<_> = catalog.iter().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
+        let mut held = self.broker.router().partitions.all();
+        held.retain(|(part, slot)| {
+            holds_back(&slot.shared.published()) && is_visible(&caller.permissions, &catalog, *part)
+        });
+        Ok(json!({
+            "topics": topics.len(),
+            "partitions": topics.iter().map(|topic| topic.parts.len()).sum::<usize>(),
+            "groups": groups.iter().filter(|(id, _)| caller.sees_group(id.as_str())).count(),
+            "transactional_ids": ids,
+            "open_transactions": open,
+            "held_partitions": held.len(),
+        }))
+    }
+
+    async fn totals(&self) -> Result<Value, ApiError> {
+        let (gauges, catalog) = (self.broker.gauges().await?, self.broker.catalog());
+        let open = KafkaTxnState::ALL.into_iter().zip(gauges.txns).find(|(state, _)| *state == KafkaTxnState::Ongoing);
+        let partitions = self.broker.router().partitions.all();
+        Ok(json!({
+            "topics": catalog.len(),
+            "partitions": catalog.partition_count(),
+            "groups": gauges.groups.iter().sum::<u64>(),
+            "transactional_ids": gauges.ids,
+            "open_transactions": open.map(|(_, count)| count),
+            "held_partitions": partitions.iter().filter(|(_, slot)| holds_back(&slot.shared.published())).count(),
+        }))
+    }
+}

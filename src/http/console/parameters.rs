@@ -1,0 +1,160 @@
+//! The query parameters of the console's routes.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use hyper::http::request::Parts;
+
+use super::ApiError;
+use crate::engine::Offset;
+use crate::http::origin::header;
+use crate::http::query::Query;
+use crate::http::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
+
+/// The maximum number of partitions that one request reads.
+pub(super) const MAX_PARTITIONS: usize = 64;
+pub(super) const MAX_ROWS: usize = 500;
+const ROWS: usize = 200;
+const MAX_CUT_BYTES: usize = 1_024;
+const MAX_SEARCH_BYTES: usize = 1_024;
+pub(super) const NUMBER: &str = "a whole number";
+
+pub(super) struct Listing {
+    pub(super) prefix: String,
+    pub(super) limit: usize,
+}
+
+/// The filter and limits for a page of records.
+#[derive(Clone)]
+pub(super) struct Rows {
+    pub(super) limit: usize,
+    pub(super) search: String,
+    pub(super) only_committed: bool,
+    /// The maximum bytes returned for a key, for a value, and for all headers together.
+    pub(super) cut: usize,
+}
+
+/// The start of a page of records. `Before` and `After` are the cursors that a response returns as `next`.
+pub(super) enum Start {
+    Newest,
+    Oldest,
+    Offset(Offset),
+    Time(i64),
+    Before(Positions),
+    After(Positions),
+}
+
+impl FromStr for Start {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        match text.split_once(':').unwrap_or((text, "")) {
+            ("newest", "") => Ok(Self::Newest),
+            ("oldest", "") => Ok(Self::Oldest),
+            ("offset", offset) => offset.parse().map(Self::Offset).map_err(drop),
+            ("time", unix_ms) => unix_ms.parse().map(Self::Time).map_err(drop),
+            ("before", positions) => positions.parse().map(Self::Before),
+            ("after", positions) => positions.parse().map(Self::After),
+            _ => Err(()),
+        }
+    }
+}
+
+/// An offset in each partition, written as `0.17,1.4`.
+#[derive(Clone, Default)]
+pub(super) struct Positions(pub(super) BTreeMap<i32, Offset>);
+
+impl FromStr for Positions {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let position = |pair: &str| {
+            let (partition, offset) = pair.split_once('.')?;
+            Some((partition.parse().ok()?, offset.parse().ok()?))
+        };
+        text.splitn(MAX_PARTITIONS, ',').map(position).collect::<Option<_>>().map(Self).ok_or(())
+    }
+}
+
+impl fmt::Display for Positions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pairs: Vec<String> = self.0.iter().map(|(partition, offset)| format!("{partition}.{offset}")).collect();
+        f.write_str(&pairs.join(","))
+    }
+}
+
+pub(super) fn parse<T: FromStr>(name: &str, value: &str, expected: &str) -> Result<T, ApiError> {
+    value.parse().map_err(|_| ApiError::invalid(format!("{name} is {value:?}: write {expected}.")))
+}
+
+/// The parameters of a request that its route has not taken yet.
+pub(super) struct Parameters<'a> {
+    pub(super) request: &'a Parts,
+    query: Query<'a>,
+}
+
+impl<'a> Parameters<'a> {
+    pub(super) fn of(request: &'a Parts) -> Result<Self, ApiError> {
+        let query = Query::of(request.uri.query().unwrap_or_default());
+        query.0.iter().try_for_each(|parameter| parameter.value().map(drop)).map_err(ApiError::invalid)?;
+        Ok(Self { request, query })
+    }
+
+    fn text(&mut self, name: &str) -> Result<String, ApiError> {
+        self.query.take(name).map(Option::unwrap_or_default).map_err(ApiError::invalid)
+    }
+
+    pub(super) fn take<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
+        let value = self.text(name)?;
+        (!value.is_empty()).then(|| parse(name, &value, expected)).transpose()
+    }
+
+    pub(super) fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
+        Ok(self.take(name, "a whole number, 0 or more")?.unwrap_or(default).min(max))
+    }
+
+    pub(super) fn partition(&mut self) -> Result<Option<i32>, ApiError> {
+        self.take("partition", NUMBER)
+    }
+
+    pub(super) fn cut(&mut self) -> Result<usize, ApiError> {
+        self.bounded("cut", MAX_CUT_BYTES, MAX_CUT_BYTES)
+    }
+
+    pub(super) fn listing(&mut self) -> Result<Listing, ApiError> {
+        Ok(Listing { prefix: self.text("prefix")?, limit: self.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)? })
+    }
+
+    pub(super) fn rows(&mut self) -> Result<Rows, ApiError> {
+        let only_committed = match self.text("view")?.as_str() {
+            "" | "all" => false,
+            "committed" => true,
+            view => return Err(ApiError::invalid(format!("view is {view:?}: write all or committed."))),
+        };
+        let search = self.text("search")?;
+        if search.len() > MAX_SEARCH_BYTES {
+            return Err(ApiError::invalid("Search for at most 1,024 bytes."));
+        }
+        Ok(Rows { limit: self.bounded("limit", ROWS, MAX_ROWS)?, search, only_committed, cut: self.cut()? })
+    }
+
+    /// Takes all parameters. A form sends its empty fields too, and they filter nothing.
+    pub(super) fn filter(&mut self) -> Result<Filter, ApiError> {
+        let filled: Vec<_> = self.query.0.drain(..).filter(|parameter| parameter.written != Some("")).collect();
+        Filter::of(&filled).map_err(ApiError::invalid)
+    }
+
+    /// Returns the positions at which a browser resumes a stream of events.
+    pub(super) fn resume(&self) -> Result<Option<Positions>, ApiError> {
+        let last = header(&self.request.headers, "last-event-id");
+        last.map(|id| parse("Last-Event-ID", id, "the id of an event")).transpose()
+    }
+
+    pub(super) fn finish(self) -> Result<(), ApiError> {
+        match self.query.0.iter().map(|parameter| parameter.name).min() {
+            None => Ok(()),
+            Some(name) => Err(ApiError::invalid(format!("{name} is not a parameter of this route."))),
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Admits the requests of the console's port, limits how many run at once, and sends their responses.
+
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use http_body_util::{BodyExt, Either, Full, LengthLimitError, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{ACCEPT_ENCODING, CONTENT_DISPOSITION, CONTENT_ENCODING, HeaderMap, HeaderValue};
+use hyper::{Method, Request, Response, StatusCode};
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
+use tokio::time::timeout;
+
+use super::routes::{self, Sent};
+use super::sign_in::SignIn;
+use super::{ApiError, ApiReply, Console, events, files, guard};
+use crate::auth::tls::Acceptor;
+use crate::http::connections::{self, Listening, Remote};
+use crate::http::response::build_response;
+use crate::http::router::run_detached;
+use crate::http::v1::SHUTTING_DOWN;
+use crate::runtime::reading::Reads;
+
+/// A browser keeps up to six connections open.
+const MAX_CONNECTIONS: usize = 128;
+const QUERIES_AT_ONCE: usize = 8;
+/// Changes have their own permits, so that an abort does not wait behind searches.
+const CHANGES_AT_ONCE: usize = 4;
+const MAX_BODY_BYTES: usize = 1 << 20;
+/// An unauthenticated client may send this much on each connection.
+const MAX_SIGN_IN_BYTES: usize = 16 << 10;
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a request waits for a permit, and a response for memory.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
+const COMPRESSED_FROM_BYTES: usize = 4_096;
+
+type Body = Either<Full<Bytes>, events::Stream>;
+
+struct Port {
+    console: Arc<Console>,
+    sign_in: SignIn,
+    queries: Semaphore,
+    /// Searches wait for one another, and other reads must not wait behind them.
+    searches: Semaphore,
+    changes: Semaphore,
+    /// The memory budget for unsent responses. Consumers have a separate budget and never wait for this one.
+    unsent: Reads,
+}
+
+/// Serves until `stop` becomes true.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    console: Console,
+    tls: Option<Arc<Acceptor>>,
+    stop: watch::Receiver<bool>,
+) {
+    let config = Arc::clone(&console.ops.config);
+    let port = Arc::new(Port {
+        sign_in: SignIn::new(Arc::clone(&config), Arc::clone(&console.broker)),
+        console: Arc::new(console),
+        queries: Semaphore::new(QUERIES_AT_ONCE),
+        searches: Semaphore::new(QUERIES_AT_ONCE),
+        changes: Semaphore::new(CHANGES_AT_ONCE),
+        unsent: Reads::of(config.memory.answer_bytes / 2),
+    });
+    let route = move |request, Remote { address: peer, .. }| {
+        let port = Arc::clone(&port);
+        async move {
+            // A disconnect must neither cancel a change nor release a permit whose work is still running.
+            let routed = run_detached(async move { port.route(request, peer).await }).await;
+            let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
+            let mut response = routed.unwrap_or_else(|error| error.response().map(Either::Left));
+            guard::protect(response.headers_mut());
+            response
+        }
+    };
+    let listening = Listening { listener, name: "console", tls, is_secured: config.is_secured() };
+    connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
+}
+
+impl Port {
+    async fn route(&self, request: Request<Incoming>, peer: SocketAddr) -> Result<Response<Body>, ApiError> {
+        let (head, body) = request.into_parts();
+        let settings = &self.console.ops.config.console;
+        guard::admit(&head, settings)?;
+        if head.uri.path() == "/v1/session" && matches!(head.method, Method::POST | Method::DELETE) {
+            guard::admit_change(&head)?;
+            let body = read(body, MAX_SIGN_IN_BYTES, "The user name or the password is too long.").await?;
+            let response = match head.method {
+                Method::POST => self.sign_in.begin(&head.headers, &body, peer).await,
+                _ => self.sign_in.end(&head.headers, peer),
+            };
+            Ok(response?.map(Either::Left))
+        } else if head.method != Method::GET && head.method != Method::HEAD {
+            let caller = self.sign_in.identify(&head.headers, peer)?;
+            if settings.read_only {
+                return Err(ApiError::forbidden("This console only reads: console.read_only is set."));
+            }
+            guard::admit_change(&head)?;
+            let requester = caller.requester(&head.headers).map_err(ApiError::forbidden)?;
+            let _permit = acquire(&self.changes).await?;
+            let too_large = "The request is larger than 1 MiB. Send large records with a Kafka client.";
+            let body = read(body, MAX_BODY_BYTES, too_large).await?;
+            let (changer, names) = routes::find_change(&head)?;
+            // Rights are read again, because they may have been revoked while a slow client sent the body.
+            let caller = caller.renewed(&self.console.broker)?;
+            let change = changer(&self.console, &caller, &names, Sent { body: &body, requester: &requester })?;
+            self.respond(change.run(&requester).await?, &head.headers).await
+        } else if head.uri.path().starts_with("/v1/") {
+            let caller = self.sign_in.identify(&head.headers, peer)?;
+            let (reader, names, mut parameters) = routes::find_read(&head)?;
+            let query = reader(&self.console, &caller, &names, &mut parameters)?;
+            parameters.finish()?;
+            let _permit = acquire(if query.is_search { &self.searches } else { &self.queries }).await?;
+            self.respond(query.run().await?, &head.headers).await
+        } else {
+            Ok(files::serve(&head)?.map(Either::Left))
+        }
+    }
+
+    async fn respond(&self, reply: ApiReply, request_headers: &HeaderMap) -> Result<Response<Body>, ApiError> {
+        let (status, kind, bytes, header) = match reply {
+            ApiReply::Events(events) => return Ok(events::response(events).map(Either::Right)),
+            ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
+                let compressed = tokio::task::spawn_blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+                let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+                (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
+            }
+            ApiReply::Json(status, text) => (status, "application/json", text, None),
+            ApiReply::Download { file_name, bytes } => {
+                let name = format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)?;
+                (StatusCode::OK, "application/octet-stream", bytes, Some((CONTENT_DISPOSITION, name)))
+            }
+        };
+        let mut bytes = Bytes::from(bytes);
+        // Small responses bypass the budget, so other browsers cannot block them. The connection limit bounds them.
+        if bytes.len() >= COMPRESSED_FROM_BYTES {
+            bytes =
+                timeout(QUEUE_TIMEOUT, self.unsent.reserve_exact(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
+        }
+        let mut response = build_response(status, kind, bytes);
+        response.headers_mut().extend(header);
+        Ok(response.map(Either::Left))
+    }
+}
+
+async fn acquire(permits: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
+    timeout(QUEUE_TIMEOUT, permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
+}
+
+fn busy() -> ApiError {
+    ApiError::unavailable("The console has too many requests at once; try again.")
+}
+
+async fn read(body: Incoming, max_bytes: usize, too_large: &str) -> Result<Bytes, ApiError> {
+    match timeout(BODY_TIMEOUT, Limited::new(body, max_bytes).collect()).await {
+        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, too_large))
+        }
+        Ok(Err(error)) => Err(ApiError::invalid(format!("The body cannot be read: {error}."))),
+        Err(_) => Err(ApiError::new(StatusCode::REQUEST_TIMEOUT, "The body did not arrive within 10 seconds.")),
+    }
+}
+
+pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    accepted.split(',').any(|coding| coding.trim() == "gzip")
+}
+
+fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
+    compressed.write_all(bytes)?;
+    compressed.finish()
+}

@@ -1,0 +1,306 @@
+//! Reads one page of records from several partitions, merged by time, within the limits of a request. A scan blocks.
+//!
+//! Partitions are merged by their batch headers, and a batch is read only when it is next in order. Each partition is
+//! scanned without gaps, and every scan makes progress, so the next page continues exactly where this one ended.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use serde::Serialize;
+use tokio::time::Instant;
+
+use super::items::{Item, Search};
+use super::parameters::Rows;
+use crate::engine::batch::RecordsError;
+use crate::engine::batch::contents::Contents;
+use crate::engine::log::outline::BatchHead;
+use crate::engine::partition::Aborted;
+use crate::engine::{Offset, Refusal};
+use crate::runtime::broker::{Broker, Readable};
+
+const MAX_OFFSETS: i64 = 5_000;
+const MAX_BATCH_BYTES: usize = 8 << 20;
+/// The memory limit for decoded rows, across all partitions.
+const MAX_ROW_BYTES: usize = 4 << 20;
+/// Batch headers that are read at a time.
+const HEADS: u8 = 128;
+const MAX_REACH: i64 = 1 << 40;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Forward,
+    Backward,
+}
+
+impl Direction {
+    /// The first `count` offsets of a range in this direction.
+    fn first(self, range: &Range<Offset>, count: i64) -> Range<Offset> {
+        match self {
+            Self::Forward => range.start..range.end.min(range.start.saturating_add(count)),
+            Self::Backward => range.start.max(range.end.saturating_sub(count))..range.end,
+        }
+    }
+
+    /// The offsets of a range that come before `offset` in this direction.
+    fn before(self, range: &Range<Offset>, offset: Offset) -> Range<Offset> {
+        match self {
+            Self::Forward => range.start..range.end.min(offset),
+            Self::Backward => range.start.max(offset + 1)..range.end,
+        }
+    }
+
+    /// The offsets of a range that come after `passed` in this direction.
+    fn after(self, range: &Range<Offset>, passed: &Range<Offset>) -> Range<Offset> {
+        match self {
+            Self::Forward => passed.end..range.end,
+            Self::Backward => range.start..passed.start,
+        }
+    }
+}
+
+fn overlap(one: &Range<Offset>, other: &Range<Offset>) -> Range<Offset> {
+    one.start.max(other.start)..one.end.min(other.end)
+}
+
+/// The position of a scan in one partition.
+pub(super) struct Cursor {
+    pub(super) index: i32,
+    pub(super) log: Readable,
+    /// The offsets that remain to be scanned.
+    pub(super) left: Range<Offset>,
+    /// The next batches, and the aborted transactions that touch them.
+    heads: VecDeque<BatchHead>,
+    aborted: Vec<Aborted>,
+    /// The decoded offsets of the first of those batches, and the matching rows in them.
+    decoded: Range<Offset>,
+    rows: VecDeque<Item>,
+    /// The number of offsets whose headers are read at a time. It grows in the gaps of a compacted log.
+    reach: i64,
+    has_failed: bool,
+}
+
+impl Cursor {
+    pub(super) fn new(index: i32, log: Readable, left: Range<Offset>) -> Self {
+        Self {
+            index,
+            log,
+            left,
+            heads: VecDeque::new(),
+            aborted: Vec::new(),
+            decoded: 0..0,
+            rows: VecDeque::new(),
+            reach: HEADS.into(),
+            has_failed: false,
+        }
+    }
+
+    /// The cursor with the lowest key is next. The key is `None`, which sorts first, until the next header is read.
+    fn sort_key(&self, direction: Direction) -> Option<i64> {
+        let (batch, row) = (self.heads.front()?.header, self.rows.front().map(|row| row.timestamp_unix_ms));
+        Some(match direction {
+            Direction::Forward => row.unwrap_or(batch.first_timestamp()),
+            Direction::Backward => row.unwrap_or(batch.max_timestamp).saturating_neg(),
+        })
+    }
+}
+
+/// The totals of a scan, including the records that were filtered out.
+#[derive(Default, Serialize)]
+pub(super) struct Scanned {
+    offsets: i64,
+    records: i64,
+    aborted_records: i64,
+    markers: i64,
+    bytes: usize,
+    pub(super) ended_by: EndedBy,
+    /// Records that were skipped, because their batch alone needs more memory than a scan has.
+    pub(super) too_large: i64,
+    pub(super) partitions_left_out: usize,
+    pub(super) unreadable: Vec<i32>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum EndedBy {
+    Limit,
+    Offsets,
+    Bytes,
+    Time,
+    #[default]
+    End,
+}
+
+pub(super) struct Scan<'a> {
+    broker: &'a Broker,
+    direction: Direction,
+    options: &'a Rows,
+    search: Search,
+    max_decompressed_bytes: usize,
+    decompressed_bytes: usize,
+    row_bytes: usize,
+    items: Vec<Item>,
+    scanned: Scanned,
+}
+
+enum Stop {
+    OutOfBytes,
+    Unreadable,
+}
+
+impl From<Refusal> for Stop {
+    /// The runtime has already reported the error. The page lists the partition as unreadable and shows the others.
+    fn from(_: Refusal) -> Self {
+        Self::Unreadable
+    }
+}
+
+impl<'a> Scan<'a> {
+    pub(super) fn new(
+        broker: &'a Broker,
+        direction: Direction,
+        options: &'a Rows,
+        max_decompressed_bytes: usize,
+    ) -> Self {
+        let (search, items, scanned) = (Search::new(&options.search), Vec::new(), Scanned::default());
+        Self {
+            broker,
+            direction,
+            options,
+            search,
+            max_decompressed_bytes,
+            decompressed_bytes: 0,
+            row_bytes: 0,
+            items,
+            scanned,
+        }
+    }
+
+    pub(super) fn run(mut self, cursors: &mut [Cursor], deadline: Instant) -> (Vec<Item>, Scanned) {
+        self.scanned.ended_by = loop {
+            let going = cursors.iter_mut().filter(|cursor| !cursor.left.is_empty() && !cursor.has_failed);
+            let Some(cursor) = going.min_by_key(|cursor| cursor.sort_key(self.direction)) else { break EndedBy::End };
+            if self.items.len() >= self.options.limit {
+                break EndedBy::Limit;
+            } else if self.scanned.offsets >= MAX_OFFSETS {
+                break EndedBy::Offsets;
+            } else if Instant::now() >= deadline {
+                break EndedBy::Time;
+            }
+            match self.step(cursor) {
+                Ok(()) => {}
+                Err(Stop::OutOfBytes) => break EndedBy::Bytes,
+                Err(Stop::Unreadable) => {
+                    cursor.has_failed = true;
+                    self.scanned.unreadable.push(cursor.index);
+                }
+            }
+        };
+        (self.items, self.scanned)
+    }
+
+    /// Takes the cursor's next row, or skips the offsets before it.
+    fn step(&mut self, cursor: &mut Cursor) -> Result<(), Stop> {
+        let Some(head) = cursor.heads.front().copied() else { return self.read_heads(cursor) };
+        let batch = head.header.base_offset..head.header.next_offset();
+        let mut passed = self.direction.first(&overlap(&batch, &cursor.left), MAX_OFFSETS - self.scanned.offsets);
+        let is_aborted = head.is_among(&cursor.aborted);
+        if head.header.is_control() {
+            let visible = head.marker.filter(|_| !self.options.only_committed && self.options.search.is_empty());
+            self.items.extend(visible.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
+            self.scanned.markers += 1;
+        } else if !(is_aborted && self.options.only_committed) {
+            if overlap(&passed, &cursor.decoded).is_empty() {
+                self.decode(cursor, &head, &passed)?;
+            }
+            passed = overlap(&passed, &cursor.decoded);
+            match cursor.rows.front().map(|row| self.direction.before(&passed, row.offset)) {
+                Some(before) if before.is_empty() => {
+                    passed = self.direction.first(&passed, 1);
+                    self.items.extend(cursor.rows.pop_front());
+                }
+                Some(before) => passed = before,
+                None => {}
+            }
+        }
+        let counted = if is_aborted { &mut self.scanned.aborted_records } else { &mut self.scanned.records };
+        *counted += head.records_in(&passed);
+        self.scanned.offsets += passed.end - passed.start;
+        cursor.left = self.direction.after(&cursor.left, &passed);
+        if overlap(&batch, &cursor.left).is_empty() {
+            cursor.heads.pop_front();
+        }
+        Ok(())
+    }
+
+    fn read_heads(&self, cursor: &mut Cursor) -> Result<(), Stop> {
+        let range = self.direction.first(&cursor.left, cursor.reach);
+        let mut heads = match self.broker.batch_heads(&cursor.log, &range, usize::from(HEADS) + 1) {
+            // The batches on this side of the damage are still shown.
+            Err(Refusal::KafkaStorageError) if range.end - range.start > 1 => {
+                cursor.reach = (range.end - range.start) / 2;
+                return Ok(());
+            }
+            heads => heads?,
+        };
+        if heads.len() > HEADS.into() {
+            cursor.reach = (cursor.reach / 4).max(HEADS.into());
+            return Ok(());
+        } else if heads.is_empty() {
+            cursor.reach = (cursor.reach * 2).min(MAX_REACH);
+            cursor.left = self.direction.after(&cursor.left, &range);
+        } else if heads.iter().any(|head| head.header.is_transactional()) {
+            cursor.aborted = self.broker.aborted_in(&cursor.log, &range)?;
+        }
+        if self.direction == Direction::Backward {
+            heads.reverse();
+        }
+        cursor.heads = heads.into();
+        Ok(())
+    }
+
+    /// Decodes as many rows in `range` as fit on the page. The first batch of a scan is exempt from the limits on bytes
+    /// read, because a scan could otherwise never get past a large batch.
+    fn decode(&mut self, cursor: &mut Cursor, head: &BatchHead, range: &Range<Offset>) -> Result<(), Stop> {
+        let (size, is_first) = (head.header.size().unwrap_or(0), self.decompressed_bytes == 0);
+        if !is_first && (self.scanned.bytes + size > MAX_BATCH_BYTES || self.row_bytes > MAX_ROW_BYTES) {
+            return Err(Stop::OutOfBytes);
+        }
+        let budget = self.max_decompressed_bytes.saturating_sub(self.decompressed_bytes);
+        let batch = (size <= budget).then(|| self.broker.read_batch(&cursor.log, &head.header)).transpose()?;
+        cursor.decoded = range.clone();
+        let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, budget)) {
+            Ok(contents) => contents,
+            Err(RecordsError::OverBudget) if is_first => {
+                self.scanned.too_large += head.records_in(range);
+                self.decompressed_bytes = self.max_decompressed_bytes;
+                return Ok(());
+            }
+            Err(RecordsError::OverBudget) => return Err(Stop::OutOfBytes),
+            Err(_) => return Err(Stop::Unreadable),
+        };
+        self.scanned.bytes += size;
+        self.decompressed_bytes += contents.size();
+        let records = contents.records().filter(|record| record.map_or(true, |record| range.contains(&record.offset)));
+        let mut records: Vec<_> = records.collect::<Result<_, _>>().map_err(|_| Stop::Unreadable)?;
+        if self.direction == Direction::Backward {
+            records.reverse();
+        }
+        for record in &records {
+            if self.items.len() + cursor.rows.len() >= self.options.limit {
+                cursor.decoded = self.direction.before(range, record.offset);
+                break;
+            }
+            if self.search.matches(record) {
+                self.row_bytes += Item::bytes_of(record, self.options.cut);
+                cursor.rows.push_back(Item::record(
+                    cursor.index,
+                    &head.header,
+                    record,
+                    self.options.cut,
+                    &mut self.search,
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,142 @@
+//! Creates, configures, grows, purges and deletes topics.
+
+use std::collections::BTreeMap;
+
+use hyper::StatusCode;
+use serde::Deserialize;
+
+use super::routes::{Audit, ChangeRoute, change, on};
+use super::{ApiError, ApiResult, Console};
+use crate::api::join::join_all;
+use crate::duration::duration_ms;
+use crate::engine::Refusal;
+use crate::engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
+use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use crate::runtime::messages::TopicKey;
+
+const PURGED_AT_ONCE: usize = 64;
+
+pub(super) const CHANGES: &[ChangeRoute] = &[
+    on("POST", "/v1/topics", |console, caller, _, sent| {
+        let new: NewTopic = sent.json()?;
+        let allowed = if caller.may_on_cluster(Create) { Ok(()) } else { caller.needs_on_topic(Create, &new.name) };
+        change(Audit::new("create topic", &new.name), allowed, console.create_topic(new))
+    }),
+    on("DELETE", "/v1/topics/{topic}", |console, caller, [topic, ..], sent| {
+        sent.no_fields()?;
+        change(Audit::new("delete topic", topic), caller.needs_on_topic(Delete, topic), console.delete_topic(topic))
+    }),
+    on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
+        let settings: BTreeMap<String, String> = sent.json()?;
+        let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let audit = Audit::new("change settings", topic).details(&written.join(", "));
+        change(audit, caller.needs_on_topic(AlterConfigs, topic), console.configure(topic, settings))
+    }),
+    on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
+        let PartitionCount { count } = sent.json()?;
+        let audit = Audit::new("add partitions", topic).details(&format!("{count} partitions"));
+        change(audit, caller.needs_on_topic(Alter, topic), console.grow(topic, count))
+    }),
+    on("POST", "/v1/topics/{topic}/purge", |console, caller, [topic, ..], sent| {
+        sent.no_fields()?;
+        change(Audit::new("purge", topic), caller.needs_on_topic(Delete, topic), console.purge(topic))
+    }),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewTopic {
+    name: String,
+    partitions: Option<i32>,
+    retention: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PartitionCount {
+    count: i32,
+}
+
+impl Console {
+    async fn create_topic(&self, new: NewTopic) -> ApiResult {
+        let retention = setting_value("retention.ms", new.retention.as_deref().unwrap_or_default())?;
+        let configs = retention.map(|ms| ("retention.ms".to_owned(), Some(ms))).into_iter().collect();
+        let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
+        for (_, created) in self.broker.create_topics(vec![spec]).await? {
+            created.map_err(|(refusal, message)| CatalogError { refusal, message })?;
+        }
+        self.done()
+    }
+
+    async fn delete_topic(&self, name: &str) -> ApiResult {
+        if !self.ops.config.topics.allow_delete {
+            return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
+        }
+        self.broker.delete_topics(vec![TopicKey::Id(self.topic(name)?.id)]).await?.pop().transpose()?;
+        self.done()
+    }
+
+    async fn configure(&self, name: &str, settings: BTreeMap<String, String>) -> ApiResult {
+        let mut keys = Vec::new();
+        for (key, written) in settings {
+            let value = setting_value(&key, &written)?;
+            keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
+        }
+        let change =
+            ChangeConfigs { kind: ResourceKind::TOPIC, name: name.into(), change: catalog::Change::Keys(keys) };
+        self.broker.change_configs(vec![change], false).await?.pop().transpose()?;
+        self.done()
+    }
+
+    async fn grow(&self, name: &str, count: i32) -> ApiResult {
+        let spec = GrowTopic { name: name.into(), count, assignments: None };
+        self.broker.grow_topics(vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
+        self.done()
+    }
+
+    async fn purge(&self, name: &str) -> ApiResult {
+        let topic = self.topic(name)?;
+        let compacted =
+            |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
+        self.broker.may_delete_records(&topic).map_err(compacted)?;
+        for parts in topic.parts.chunks(PURGED_AT_ONCE) {
+            let purged = join_all(parts.iter().map(|part| self.broker.delete_records(*part, -1)).collect()).await;
+            purged.into_iter().try_for_each(|purged| purged.map(drop))?;
+        }
+        self.done()
+    }
+}
+
+impl From<CatalogError> for ApiError {
+    fn from(CatalogError { refusal, message }: CatalogError) -> Self {
+        let statuses = [
+            (Refusal::UnknownTopicOrPartition, StatusCode::NOT_FOUND),
+            (Refusal::TopicAlreadyExists, StatusCode::CONFLICT),
+            (Refusal::KafkaStorageError, StatusCode::SERVICE_UNAVAILABLE),
+        ];
+        let status = statuses.into_iter().find(|(known, _)| *known == refusal);
+        Self::new(status.map_or(StatusCode::BAD_REQUEST, |(_, status)| status), message)
+    }
+}
+
+/// Converts a value such as `7d`, `forever`, `512MiB` or `any` to Kafka's form. Returns `None` for the broker's
+/// default.
+fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
+    let written = written.trim();
+    let wrong = |such_as| ApiError::invalid(format!("{key} is {written:?}: write a number, or such as {such_as}."));
+    let number = match (key.rsplit('.').next(), written.to_ascii_lowercase().as_str()) {
+        (_, "") => return Ok(None),
+        (Some("ms"), "forever") | (Some("bytes"), "any") => -1,
+        (Some("ms"), time) => time.parse().or_else(|_| duration_ms(time)).map_err(|_| wrong("7d, 12h or forever"))?,
+        (Some("bytes"), size) => size_bytes(size).ok_or_else(|| wrong("512MiB, 1GiB or any"))?,
+        _ => return Ok(Some(written.to_owned())),
+    };
+    Ok(Some(number.to_string()))
+}
+
+fn size_bytes(lowercase: &str) -> Option<i64> {
+    let (number, unit) = lowercase.split_at(lowercase.find(char::is_alphabetic).unwrap_or(lowercase.len()));
+    let units = [("", "b"), ("kib", "kb"), ("mib", "mb"), ("gib", "gb"), ("tib", "tb")];
+    let (power, (binary, _)) = (0..).zip(units).find(|(_, (binary, decimal))| unit == *binary || unit == *decimal)?;
+    number.trim().parse::<i64>().ok()?.checked_mul(if unit == binary { 1_024_i64 } else { 1_000 }.pow(power))
+}

@@ -1,0 +1,279 @@
+//! Describes topics: their contents, their consumer groups, and whether consumers are blocked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::counts::SLICE;
+use super::parameters::Listing;
+use super::routes::{FILTERED, ReadRoute, get, read};
+use super::{ApiError, ApiResult, Console};
+use crate::engine::access::{Operation, ResourceType};
+use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
+use crate::engine::log::epochs::topic_id_text;
+use crate::engine::log::outline::RecordCount;
+use crate::engine::{PartitionId, TopicName};
+use crate::http::Caller;
+use crate::http::admin::gauges::{held_ms, holds_back};
+use crate::http::v1::{MAX_LIMIT, Page};
+use crate::runtime::broker::Readable;
+use crate::runtime::log_ends::LogEnds;
+use crate::runtime::partition::published::Availability;
+
+pub(super) const READS: &[ReadRoute] = &[
+    get("/v1/topics", |console, caller, _, given| read(FILTERED, console.list_topics(given.listing()?, caller))),
+    get("/v1/topics/{topic}", |console, caller, [topic, ..], _| {
+        read(caller.needs_on_topic(Operation::Describe, topic), console.get_topic(topic, caller))
+    }),
+    get("/v1/topics/{topic}/readers", |console, caller, [topic, ..], given| {
+        read(caller.needs_on_topic(Operation::Describe, topic), console.list_readers(topic, given.partition()?, caller))
+    }),
+];
+
+/// The settings that are listed for every topic, ahead of its other overrides.
+const SETTINGS: [&str; 8] = [
+    "retention.ms",
+    "retention.bytes",
+    "cleanup.policy",
+    "segment.bytes",
+    "max.message.bytes",
+    "message.timestamp.type",
+    "min.insync.replicas",
+    "compression.type",
+];
+const SIZES_TTL: Duration = Duration::from_secs(5);
+/// The topic list counts a partition only if at most this many offsets remain. Larger ones are counted when a user
+/// opens the topic.
+const COUNTED_FOR_LIST: i64 = 100_000;
+/// Unloaded partitions are opened for counting only if a request covers at most this many partitions.
+const MAX_OPENED: usize = 256;
+/// How many offsets from the end are searched for the newest record, which markers may follow.
+const NEWEST_WITHIN: u8 = 8;
+
+#[derive(Clone)]
+pub(super) struct Sizes {
+    taken: Instant,
+    /// Total and free bytes.
+    pub(super) disk: Option<(u64, u64)>,
+    pub(super) parts: Arc<BTreeMap<PartitionId, u64>>,
+}
+
+#[derive(Serialize)]
+struct TopicJson {
+    name: String,
+    id: String,
+    partitions: usize,
+    offsets: Option<i64>,
+    records: Option<i64>,
+    aborted_records: Option<i64>,
+    markers: Option<i64>,
+    size_bytes: Option<u64>,
+    newest_unix_ms: Option<i64>,
+    groups: usize,
+    held: Option<BlockedTotals>,
+    damaged: usize,
+    settings: Vec<Setting>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    denied: Vec<&'static str>,
+}
+
+impl TopicJson {
+    /// Offsets need Describe, counts need Read, and settings need DescribeConfigs. The size needs Read, or Describe on
+    /// the cluster as for DescribeLogDirs.
+    fn redacted(mut self, caller: &Caller) -> Self {
+        if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
+            (self.records, self.aborted_records, self.markers) = (None, None, None);
+            self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
+        }
+        if !caller.may(Operation::DescribeConfigs, ResourceType::Topic, &self.name) {
+            self.settings.clear();
+        }
+        Self { denied: caller.denied(ResourceType::Topic, &self.name), ..self }
+    }
+}
+
+#[derive(Default, Serialize)]
+struct BlockedTotals {
+    partitions: usize,
+    records: i64,
+    held_ms: i64,
+}
+
+#[derive(Serialize)]
+struct Setting {
+    name: String,
+    value: String,
+    source: &'static str,
+}
+
+/// Data that is collected once for all topics of a request.
+struct TopicStats {
+    ends: BTreeMap<PartitionId, LogEnds>,
+    sizes: Sizes,
+    groups: BTreeMap<TopicName, usize>,
+    max_counted: i64,
+    /// The remaining time for counting.
+    counting: Duration,
+}
+
+impl Console {
+    async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: Listing, caller: &Caller) -> ApiResult {
+        let catalog = self.broker.catalog();
+        let mut topics: Vec<_> =
+            catalog.iter().filter(|topic| topic.name.as_str().starts_with(&prefix)).cloned().collect();
+        topics.retain(|topic| caller.sees_topic(topic.name.as_str()));
+        let total = topics.len();
+        topics.truncate(limit);
+        let items = self.describe_topics(topics, COUNTED_FOR_LIST, caller).await?;
+        self.blocking(move |console| console.reply(Page { total, items })).await?
+    }
+
+    async fn get_topic(self: &Arc<Self>, name: &str, caller: &Caller) -> ApiResult {
+        let topic = self.topic(name)?;
+        let view = self.describe_topics(vec![Arc::clone(&topic)], i64::MAX, caller).await?.pop();
+        if view.as_ref().is_some_and(|view| view.records.is_none())
+            && caller.may(Operation::Read, ResourceType::Topic, name)
+        {
+            self.count_in_background(topic);
+        }
+        self.reply(view)
+    }
+
+    async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> ApiResult {
+        let indexes: BTreeMap<PartitionId, i32> =
+            self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
+        let mut offsets = self.broker.visible_offsets().await?;
+        offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
+        let items = offsets.iter().take(MAX_LIMIT).map(|((group, part), seen)| {
+            let offset = (seen.offset >= 0).then_some(seen.offset);
+            json!({ "group_id": group.as_str(), "partition": indexes.get(part), "committed_offset": offset })
+        });
+        self.reply(Page { total: offsets.len(), items: items.collect() })
+    }
+
+    pub(super) async fn sizes(&self) -> Result<Sizes, ApiError> {
+        let mut cached = self.sizes.lock().await;
+        if let Some(sizes) = cached.as_ref().filter(|sizes| sizes.taken.elapsed() < SIZES_TTL) {
+            return Ok(sizes.clone());
+        }
+        let all = self.broker.router().partitions.all().into_iter().map(|(part, _)| part).collect();
+        let used = self.broker.disk_use(all).await?;
+        let parts = Arc::new(used.parts.into_iter().collect());
+        Ok(cached.insert(Sizes { taken: Instant::now(), disk: used.disk, parts }).clone())
+    }
+
+    async fn describe_topics(
+        self: &Arc<Self>,
+        topics: Vec<Arc<Topic>>,
+        max_counted: i64,
+        caller: &Caller,
+    ) -> Result<Vec<TopicJson>, ApiError> {
+        let parts = topics.iter().flat_map(|topic| &topic.parts).copied().collect();
+        let ends = self.ops.ends_of(parts).await;
+        if ends.len() <= MAX_OPENED {
+            let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
+            self.ops.open_soon(filled.filter(|part| self.broker.readable_now(*part).is_none()));
+        }
+        let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
+        let mut stats = TopicStats { ends, sizes, groups, max_counted, counting: SLICE };
+        let caller = caller.clone();
+        self.blocking(move |console| {
+            console.forget_counts_of_deleted();
+            topics.iter().map(|topic| console.describe_topic(topic, &mut stats).redacted(&caller)).collect()
+        })
+        .await
+    }
+
+    async fn groups_by_topic(&self, caller: &Caller) -> Result<BTreeMap<TopicName, usize>, ApiError> {
+        let (offsets, reads) = (self.broker.visible_offsets().await?, self.broker.group_topics().await?);
+        let catalog = self.broker.catalog();
+        let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
+        let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
+        let mut groups = BTreeMap::new();
+        let readers: BTreeSet<_> = committed.chain(subscribed).collect();
+        for (topic, _) in readers.into_iter().filter(|(_, group)| caller.sees_group(group.as_str())) {
+            *groups.entry(topic.clone()).or_default() += 1;
+        }
+        Ok(groups)
+    }
+
+    fn describe_topic(&self, topic: &Topic, stats: &mut TopicStats) -> TopicJson {
+        let (mut size_bytes, mut damaged, mut held, mut newest_unix_ms) = (0, 0, None::<BlockedTotals>, None);
+        let mut counts = Vec::new();
+        for part in &topic.parts {
+            let Some(slot) = self.broker.router().partitions.slot(*part) else { continue };
+            let view = slot.shared.published();
+            let cached = stats.sizes.parts.get(part).copied().unwrap_or(0);
+            size_bytes += slot.shared.reader().map_or(cached, |reader| reader.bytes());
+            damaged += usize::from(view.availability == Availability::Damaged);
+            if holds_back(&view) {
+                let held = held.get_or_insert_default();
+                held.partitions += 1;
+                held.records += view.high_watermark - view.last_stable;
+                held.held_ms = held.held_ms.max(held_ms(&view, self.now_ms()));
+            }
+            // The counts of an unloaded or unreadable partition are unknown unless it is empty. Readiness reports
+            // damage.
+            counts.push(match self.broker.readable_now(*part) {
+                Some(Ok(log)) if view.availability == Availability::Open => {
+                    newest_unix_ms = newest_unix_ms.max(self.newest(&log));
+                    let deadline = Instant::now() + stats.counting;
+                    let count = self.count(&log, stats.max_counted, deadline).unwrap_or_default();
+                    stats.counting = deadline.saturating_duration_since(Instant::now());
+                    count
+                }
+                _ => stats
+                    .ends
+                    .get(part)
+                    .filter(|ends| ends.log_start >= ends.high_watermark)
+                    .map(|_| RecordCount::default()),
+            });
+        }
+        let sum = |of: fn(&RecordCount) -> i64| counts.iter().map(|count| count.as_ref().map(of)).sum();
+        TopicJson {
+            name: topic.name.to_string(),
+            id: topic_id_text(topic.id),
+            partitions: topic.parts.len(),
+            offsets: topic
+                .parts
+                .iter()
+                .map(|part| stats.ends.get(part).map(|ends| ends.high_watermark - ends.log_start))
+                .sum(),
+            records: sum(|count| count.records),
+            aborted_records: sum(|count| count.aborted),
+            markers: sum(|count| count.markers),
+            size_bytes: Some(size_bytes),
+            newest_unix_ms,
+            groups: stats.groups.get(&topic.name).copied().unwrap_or(0),
+            held,
+            damaged,
+            settings: self.settings(topic),
+            denied: Vec::new(),
+        }
+    }
+
+    fn newest(&self, log: &Readable) -> Option<i64> {
+        let view = log.published;
+        let range = view.log_start.max(view.high_watermark - i64::from(NEWEST_WITHIN))..view.high_watermark;
+        let heads = self.broker.batch_heads(log, &range, NEWEST_WITHIN.into()).ok()?;
+        let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first())?;
+        Some(newest.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
+    }
+
+    fn settings(&self, topic: &Topic) -> Vec<Setting> {
+        let given = topic.settings.iter().map(|(name, _)| name);
+        let names: Vec<String> = SETTINGS.into_iter().chain(given).map(str::to_owned).collect();
+        let mut entries = topic.settings.describe(Some(&names), self.broker.defaults());
+        entries.sort_by_cached_key(|entry| names.iter().position(|name| *name == entry.name));
+        let settings = entries.into_iter().filter_map(|entry| {
+            let ConfigValue::Text(value) = entry.value else { return None };
+            let source = if entry.source == ConfigSource::Topic { "topic" } else { "default" };
+            Some(Setting { name: entry.name, value, source })
+        });
+        settings.collect()
+    }
+}

@@ -1,0 +1,64 @@
+//! Parses query strings. Routes refuse unknown parameters, because an ignored filter would give wrong results.
+
+use percent_encoding::percent_decode_str;
+
+/// Percent-decodes a part of a URL, which must be UTF-8.
+pub(super) fn decoded(piece: &str) -> Result<String, String> {
+    let text = percent_decode_str(piece).decode_utf8().map_err(|_| format!("{piece} is not UTF-8"))?;
+    Ok(text.into_owned())
+}
+
+/// One `name=value` of a query string.
+#[derive(Clone, Copy)]
+pub(super) struct Parameter<'a> {
+    pub(super) name: &'a str,
+    /// The value before decoding, or `None` if the name has no `=`.
+    pub(super) written: Option<&'a str>,
+}
+
+impl Parameter<'_> {
+    pub(super) fn value(&self) -> Result<String, String> {
+        decoded(&self.written.unwrap_or_default().replace('+', " "))
+    }
+}
+
+/// The parameters that a route has not taken yet, in the order of the request.
+pub(super) struct Query<'a>(pub(super) Vec<Parameter<'a>>);
+
+impl<'a> Query<'a> {
+    pub(super) fn of(query: &'a str) -> Self {
+        let parameter = |pair: &'a str| match pair.split_once('=') {
+            Some((name, written)) => Parameter { name, written: Some(written) },
+            None => Parameter { name: pair, written: None },
+        };
+        Self(query.split('&').filter(|pair| !pair.is_empty()).map(parameter).collect())
+    }
+
+    /// Removes a parameter and returns its last value. An empty value counts as absent.
+    pub(super) fn take(&mut self, name: &str) -> Result<Option<String>, String> {
+        let last = self.0.iter().rfind(|parameter| parameter.name == name).map(Parameter::value);
+        self.0.retain(|parameter| parameter.name != name);
+        Ok(last.transpose()?.filter(|value| !value.is_empty()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_value_is_taken_and_decoded() {
+        for (written, value, left) in [
+            ("a=1&b=2&a=x%20y+z", Ok(Some("x y z")), 1),
+            ("&&a=1=2&", Ok(Some("1=2")), 0),
+            ("a=1&a=", Ok(None), 0),
+            ("a&%61=1", Ok(None), 1),
+            ("a=%FF", Err("%FF is not UTF-8"), 0),
+        ] {
+            let mut query = Query::of(written);
+            let taken = query.take("a");
+            assert_eq!(taken.as_ref().map(Option::as_deref).map_err(String::as_str), value, "{written}");
+            assert_eq!(query.0.len(), left, "{written}");
+        }
+    }
+}

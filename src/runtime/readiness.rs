@@ -1,0 +1,30 @@
+//! Whether the broker can serve clients.
+
+use crate::runtime::broker::Broker;
+use crate::store::log::repair::REPAIR_ADVICE;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Readiness {
+    pub ready: bool,
+    /// One line for each problem. While the broker is ready, these are warnings.
+    pub reasons: Vec<String>,
+}
+
+impl Broker {
+    pub fn readiness(&self) -> Readiness {
+        let router = self.router();
+        let mut reasons = router.partitions.damages();
+        reasons.extend((!reasons.is_empty()).then(|| REPAIR_ADVICE.to_owned()));
+        reasons.extend(router.failure().map(str::to_owned));
+        reasons.extend(
+            router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),
+        );
+        // Low disk space is only a warning, because the broker still serves everything except new records.
+        let ready = reasons.is_empty();
+        reasons.extend(router.partitions.space().alarms());
+        if self.simulates_full_disk() {
+            reasons.push("a full disk is simulated by an injected fault (/v1/faults)".to_owned());
+        }
+        Readiness { ready, reasons }
+    }
+}

@@ -1,0 +1,122 @@
+//! Starts the background threads of a broker. `shutdown` stops them.
+
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::{StartError, Threads};
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::runtime::compaction::cleaner::Cleaner;
+use crate::runtime::coordinator::Coordinator;
+use crate::runtime::disk_space::SpaceMonitor;
+use crate::runtime::messages::CoordinatorMessage;
+use crate::runtime::retention::{self, SweepMessage};
+use crate::runtime::router::Router;
+use crate::runtime::scrubber::Scrubber;
+use crate::runtime::sleeper::Sleeper;
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+use crate::store::space::Space;
+
+/// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
+/// from this many concurrent flushes.
+const PARTITION_THREADS: usize = 16;
+/// The polling interval of the disk space thread when a test controls the clock.
+const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
+
+impl Threads {
+    /// Starts the threads of the coordinator, the journal, the partition pool and retention.
+    pub(super) fn spawn(
+        owner: Coordinator,
+        config: &Config,
+        clock: &Clock,
+        router: &Arc<Router>,
+    ) -> Result<Self, StartError> {
+        let store = Arc::new(Mutex::new(None));
+        let coordinator = {
+            let (router, store) = (Arc::clone(router), Arc::clone(&store));
+            thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
+        };
+        let spawn = |name, run: fn(&Router) -> Result<(), StoreError>| {
+            let router = Arc::clone(router);
+            thread(name, move || run(&router).unwrap_or_else(|error| router.broken(&error)))
+        };
+        let journal = [
+            spawn("journal", |router| router.partitions.commits().run_writer(router))?,
+            spawn("settle", |router| router.partitions.commits().run_settler())?,
+        ];
+        let pool = {
+            let router = Arc::clone(router);
+            thread("partitions", move || router.partitions.run_pool(&router, PARTITION_THREADS))?
+        };
+        let (sweeps, messages) = channel();
+        let sweeper = {
+            let (clock, router, levels) = (clock.clone(), Arc::clone(router), config.broker_levels());
+            let interval_ms = config.topics.retention_check_interval_ms;
+            thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
+        };
+        let (waker, woken) = (Arc::downgrade(router), sweeps.clone());
+        clock.subscribe(Box::new(move || {
+            if let Some(router) = waker.upgrade() {
+                router.to_coordinator(CoordinatorMessage::Wake);
+            }
+            // The send fails only after shutdown.
+            drop(woken.send(SweepMessage::Wake));
+        }));
+        let (router, sleepers) = (Arc::clone(router), Vec::new());
+        Ok(Self { router, coordinator, store, journal, pool, sweeper, sweeps, sleepers, space_monitor: None })
+    }
+
+    /// Starts the cleaner and the scrubber.
+    pub(super) fn spawn_sleepers(
+        &mut self,
+        config: &Config,
+        clock: &Clock,
+        disk: Arc<dyn Disk>,
+    ) -> Result<(), StartError> {
+        let sleeper = || {
+            let (sender, messages) = channel();
+            let woken = sender.clone();
+            // The send fails only after the thread has ended.
+            clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
+            (sender, Sleeper::new(clock.clone(), messages))
+        };
+        let ((sender, waits), began_mono_ms) = (sleeper(), clock.now().mono_ms);
+        let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
+        self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
+        let (sender, waits) = sleeper();
+        let scrubber = Scrubber::new(config.storage.clone(), disk, Arc::clone(&self.router), waits);
+        self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
+        Ok(())
+    }
+
+    /// Measures the disk once before clients are served, then periodically on a new thread.
+    pub(super) fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
+        let (mut watch, router, clock) =
+            (SpaceMonitor::new(space, self.sweeps.clone()), Arc::clone(&self.router), clock.clone());
+        let mut next = watch.measure(clock.now(), &router);
+        let (stop, stopped) = channel();
+        let thread = thread("disk-space", move || {
+            loop {
+                let wait = clock.sleep_until(next).unwrap_or(MANUAL_CLOCK_POLL);
+                if !matches!(stopped.recv_timeout(wait), Err(RecvTimeoutError::Timeout)) {
+                    return;
+                }
+                next = watch.turn(clock.now(), &router);
+            }
+        })?;
+        self.space_monitor = Some((stop, thread));
+        Ok(())
+    }
+}
+
+pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {
+    std::thread::Builder::new()
+        .name(name.to_owned())
+        .spawn(work)
+        .map_err(|error| StartError(format!("thread {name} cannot start: {error}")))
+}
