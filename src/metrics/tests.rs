@@ -5,6 +5,8 @@ use super::*;
 use crate::engine::group::share::Tally;
 use crate::engine::{GroupId, Now, Outcome, Refusal, TopicName};
 
+const VERSION_LABEL: &str = concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"");
+
 const APIS: &[(i16, &str)] = &[(0, "Produce"), (26, "EndTxn")];
 
 fn metrics() -> Metrics {
@@ -85,8 +87,7 @@ fn every_series_of_a_closed_set_is_there_from_the_start() {
         assert_eq!(series.get(name), Some(&0.0), "{name}");
     }
     assert_eq!(series.get("oncelog_durability_info{durability=\"strict\",marker_sync=\"answer\"}"), Some(&1.0));
-    let version = format!("version=\"{}\"", env!("CARGO_PKG_VERSION"));
-    assert!(series.keys().any(|name| name.starts_with("oncelog_build_info{") && name.contains(&version)));
+    assert!(series.keys().any(|name| name.starts_with("oncelog_build_info{") && name.contains(VERSION_LABEL)));
     assert!(series.contains_key("process_resident_memory_bytes"));
 }
 
