@@ -11,8 +11,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::access::{ANY, Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 
@@ -22,11 +21,8 @@ const MAX_CHANGES: usize = 10_000;
 /// A refusal and its message.
 pub(super) type EntryError = (Refusal, StrBytes);
 
-pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeAclsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeAclsRequest = call.decode()?;
     let requested = DeleteAclsFilter::default()
         .with_resource_type_filter(request.resource_type_filter)
         .with_pattern_type_filter(request.pattern_type_filter)
@@ -40,17 +36,14 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
         let acls: Vec<&Acl> = access.matching(&filter).collect();
         acls.chunk_by(|one, next| one.resource() == next.resource()).filter_map(described).collect()
     });
-    let (resources, code, message) = split(found, &mut Codes::new(ctx, call));
+    let (resources, code, message) = Codes::new(ctx, call).split(found);
     call.encode(
         &DescribeAclsResponse::default().with_error_code(code).with_error_message(message).with_resources(resources),
     )
 }
 
-pub(super) async fn create(ctx: &Ctx, call: &Call) -> Reply {
-    let request: CreateAclsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn create(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: CreateAclsRequest = call.decode()?;
     let admitted = check_enabled(ctx).and_then(|()| check_size(request.creations.len()));
     let mut acls = Vec::new();
     let read = |creation| admitted.clone().and_then(|()| acl(creation)).map(|acl| acls.push(acl));
@@ -64,17 +57,14 @@ pub(super) async fn create(ctx: &Ctx, call: &Call) -> Reply {
     }
     let mut codes = Codes::new(ctx, call);
     let results = results.into_iter().map(|result| {
-        let ((), code, message) = split(result, &mut codes);
+        let ((), code, message) = codes.split(result);
         AclCreationResult::default().with_error_code(code).with_error_message(message)
     });
     call.encode(&CreateAclsResponse::default().with_results(results.collect()))
 }
 
-pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DeleteAclsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DeleteAclsRequest = call.decode()?;
     let admitted = check_enabled(ctx).and_then(|()| check_size(request.filters.len()));
     let mut filters = Vec::new();
     let read = |requested| {
@@ -91,7 +81,7 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
     }
     let mut codes = Codes::new(ctx, call);
     let results = results.into_iter().map(|result| {
-        let (acls, code, message) = split(result, &mut codes);
+        let (acls, code, message) = codes.split(result);
         let acls = acls.into_iter().map(deleted).collect();
         DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message).with_matching_acls(acls)
     });
@@ -122,14 +112,6 @@ pub(super) fn not_stored(refusal: Refusal) -> EntryError {
 
 pub(super) fn explained((refusal, why): (Refusal, String)) -> EntryError {
     (refusal, why.into())
-}
-
-/// Splits a result into its content, error code and error message.
-pub(super) fn split<T: Default>(result: Result<T, EntryError>, codes: &mut Codes<'_>) -> (T, i16, Option<StrBytes>) {
-    match result {
-        Ok(content) => (content, codes.of(None), None),
-        Err((refusal, why)) => (T::default(), codes.of(Some(refusal)), Some(why)),
-    }
 }
 
 fn parse<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, EntryError> {

@@ -3,17 +3,13 @@
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::traces::TraceFact;
 use crate::engine::txn::Addition;
 use crate::engine::{GroupId, TransactionalId};
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AddOffsetsToTxnRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AddOffsetsToTxnRequest = call.decode()?;
     let id = TransactionalId::from(request.transactional_id.as_str());
     let producer = convert::producer(request.producer_id, request.producer_epoch);
     let group = GroupId::from(request.group_id.as_str());

@@ -12,9 +12,8 @@ use kafka_protocol::messages::add_partitions_to_txn_response::{
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::Verdict;
-use super::service::Reply;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
@@ -25,11 +24,8 @@ use crate::engine::{PartitionId, Producer, Refusal, TransactionalId};
 /// The first version that lists several transactions (T-215).
 pub(super) const BATCHED: i16 = 4;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AddPartitionsToTxnRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AddPartitionsToTxnRequest = call.decode()?;
     if call.version >= BATCHED {
         return call.encode(&batched::respond(ctx, call, request.transactions).await);
     }

@@ -5,26 +5,20 @@ use kafka_protocol::messages::alter_configs_response::AlterConfigsResourceRespon
 use kafka_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::DENIED;
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
-use crate::engine::catalog::{Change, ChangeConfigs};
+use crate::engine::catalog::{CatalogError, Change, ChangeConfigs};
 
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AlterConfigsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AlterConfigsRequest = call.decode()?;
     let changes = request.resources.iter().map(to_change).collect();
     let changed = change(ctx, call, changes, request.validate_only).await;
-    let mut codes = Codes::new(ctx, call);
-    let responses = request.resources.into_iter().zip(changed).map(|(resource, changed)| {
-        let (code, message) = code_and_message(changed, &mut codes);
+    let responses = request.resources.into_iter().zip(changed).map(|(resource, ((), code, message))| {
         AlterConfigsResourceResponse::default()
             .with_error_code(code)
             .with_error_message(message)
@@ -44,8 +38,8 @@ fn to_change(resource: &AlterConfigsResource) -> ChangeConfigs {
     }
 }
 
-/// The result for one resource, with a message if it was refused.
-pub(super) type Outcome = Result<(), (Refusal, String)>;
+/// The result for one resource, as [`Codes::split`] returns it.
+type Outcome = ((), i16, Option<StrBytes>);
 
 /// Applies or only validates the changes that the principal may make. The outcomes keep the order of the request.
 pub(super) async fn change(ctx: &Ctx, call: &Call, changes: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
@@ -53,39 +47,25 @@ pub(super) async fn change(ctx: &Ctx, call: &Call, changes: Vec<ChangeConfigs>, 
     let verdicts: Vec<_> = changes.iter().map(authorize).collect();
     let allowed: Vec<_> =
         changes.into_iter().zip(&verdicts).filter_map(|(one, verdict)| verdict.is_ok().then_some(one)).collect();
-    let changed = if allowed.is_empty() { Vec::new() } else { change_allowed(ctx, allowed, validate_only).await };
-    let mut changed = changed.into_iter();
-    let outcome = |verdict| match verdict {
-        Ok(()) => changed.next(),
-        Err(refusal) => Some(Err((refusal, DENIED.to_owned()))),
+    let count = allowed.len();
+    let changed = if count == 0 { Ok(Vec::new()) } else { ctx.broker.change_configs(allowed, validate_only).await };
+    let mut changed = changed.unwrap_or_else(|_stopping| vec![Err(unavailable(ctx)); count]).into_iter();
+    let mut codes = Codes::new(ctx, call);
+    let outcome = |verdict| {
+        Some(codes.split(match verdict {
+            Ok(()) => changed.next()?.map_err(|CatalogError { refusal, message }| (refusal, message)),
+            Err(refusal) => Err((refusal, DENIED.to_owned())),
+        }))
     };
     verdicts.into_iter().map_while(outcome).collect()
 }
 
-async fn change_allowed(ctx: &Ctx, changes: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
-    let count = changes.len();
-    match ctx.broker.change_configs(changes, validate_only).await {
-        Ok(changed) => {
-            let reason = |changed: Result<_, crate::engine::catalog::CatalogError>| {
-                changed.map_err(|refused| (refused.refusal, refused.message))
-            };
-            changed.into_iter().map(reason).collect()
-        }
-        // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
-        Err(_stopping) => {
-            let message = if ctx.broker.is_disk_full() {
-                "The disk is full, so the settings cannot be stored."
-            } else {
-                "The broker cannot change settings at present."
-            };
-            vec![Err((Refusal::RequestTimedOut, message.to_owned())); count]
-        }
-    }
-}
-
-pub(super) fn code_and_message(changed: Outcome, codes: &mut Codes<'_>) -> (i16, Option<StrBytes>) {
-    match changed {
-        Ok(()) => (codes.of(None), None),
-        Err((refusal, message)) => (codes.of(Some(refusal)), Some(StrBytes::from_string(message))),
-    }
+/// Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
+fn unavailable(ctx: &Ctx) -> CatalogError {
+    let message = if ctx.broker.is_disk_full() {
+        "The disk is full, so the settings cannot be stored."
+    } else {
+        "The broker cannot change settings at present."
+    };
+    CatalogError { refusal: Refusal::RequestTimedOut, message: message.to_owned() }
 }

@@ -7,15 +7,11 @@ use kafka_protocol::messages::alter_partition_reassignments_response::{
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AlterPartitionReassignmentsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AlterPartitionReassignmentsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let (catalog, node) = (ctx.broker.catalog(), BrokerId(ctx.broker.identity().node_id));
     let responses = request.topics.into_iter().map(|requested| {

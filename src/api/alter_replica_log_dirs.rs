@@ -5,15 +5,11 @@ use kafka_protocol::messages::alter_replica_log_dirs_response::{
 };
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AlterReplicaLogDirsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AlterReplicaLogDirsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let (catalog, data_dir) = (ctx.broker.catalog(), ctx.config.data_dir.display().to_string());
     let mut results = Vec::new();

@@ -4,9 +4,8 @@ use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatu
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::features::{Feature, features};
-use super::service::Reply;
 use crate::config::{Config, OfferIds};
 use crate::engine::Refusal;
 use crate::wire::Api;
@@ -38,11 +37,8 @@ pub fn offer(config: &Config, software: &str) -> Offer {
     Offer { transactions: config.transactions.protocol(), topic_ids }
 }
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ApiVersionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ApiVersionsRequest = call.decode()?;
     let named = is_software_name(&request.client_software_name) && is_software_name(&request.client_software_version);
     if call.version >= NAMES_SOFTWARE_SINCE && !named {
         let mut codes = Codes::new(ctx, call);

@@ -10,8 +10,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::batch::{RecordsError, decompress_whole};
 use crate::engine::client_metrics::{ClientInstance, MAX_PUSH_BYTES, Report};
@@ -24,11 +23,8 @@ const UNCOMPRESSED: i8 = 0;
 /// How much of a client id a report keeps.
 const CLIENT_ID_CHARS: usize = 255;
 
-pub(super) fn subscriptions(ctx: &Ctx, call: &Call) -> Reply {
-    let request: GetTelemetrySubscriptionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn subscriptions(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: GetTelemetrySubscriptionsRequest = call.decode()?;
     let id = Some(request.client_instance_id).filter(|id| !id.is_nil()).unwrap_or_else(new_instance_id);
     let requested = ctx.broker.access().subscriptions.requested(&instance(call, id));
     let response = GetTelemetrySubscriptionsResponse::default()
@@ -53,11 +49,8 @@ fn new_instance_id() -> Uuid {
     }
 }
 
-pub(super) async fn push(ctx: &Ctx, call: &Call) -> Reply {
-    let request: PushTelemetryRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn push(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: PushTelemetryRequest = call.decode()?;
     let refusal = accept(ctx, call, request).await.err();
     let code = Codes::new(ctx, call).of(refusal);
     call.encode(&PushTelemetryResponse::default().with_error_code(code))

@@ -8,18 +8,13 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::alter_configs::code_and_message;
 use super::convert::text;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::quota::{Entity, EntityFilter, QuotaChange, Rates};
 
-pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeClientQuotasRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeClientQuotasRequest = call.decode()?;
     let components =
         request.components.iter().map(|one| (one.entity_type.as_str(), one.match_type, one._match.as_deref()));
     let response = match EntityFilter::of(components, request.strict) {
@@ -47,12 +42,9 @@ fn described(entity: &Entity, rates: Rates) -> describe_client_quotas_response::
     EntryData::default().with_entity(entity.parts().map(part).collect()).with_values(values.collect())
 }
 
-pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     use alter_client_quotas_response::{EntityData, EntryData};
-    let request: AlterClientQuotasRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+    let request: AlterClientQuotasRequest = call.decode()?;
     let changes = request.entries.iter().map(to_change).collect();
     let results = ctx.broker.alter_quotas(call.peer.principal(), changes, request.validate_only).await;
     let results = results.unwrap_or_else(|refusal| {
@@ -68,7 +60,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     let mut seen = BTreeSet::new();
     let distinct = request.entries.into_iter().zip(results).filter(|(entry, _)| seen.insert(to_change(entry).entity));
     let entries = distinct.map(|(entry, result)| {
-        let (code, message) = code_and_message(result, &mut codes);
+        let ((), code, message) = codes.split(result);
         let entity = entry
             .entity
             .into_iter()

@@ -3,6 +3,9 @@
 
 use std::sync::Arc;
 
+use super::ctx::{Call, Ctx};
+use super::topic_keys::Named;
+use crate::engine::access::Operation;
 use crate::engine::catalog::Topic;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{PartitionId, Refusal};
@@ -36,9 +39,16 @@ pub(super) struct CommitEntries {
 }
 
 impl CommitEntries {
+    /// Validates the partitions of a request against the catalog and the client's rights.
+    pub(super) fn check<'a>(ctx: &Ctx, call: &Call, named: impl Iterator<Item = CommitEntry<'a>>) -> Self {
+        let catalog = ctx.broker.catalog();
+        let find = |name| Named::of_offsets(call, name).find(&catalog, call.rights(ctx), Operation::Read);
+        Self::of(named, ctx.config.groups.offset_metadata_max_bytes, find)
+    }
+
     /// Validates every partition. Metadata may have at most `max_units` UTF-16 code units (O-614). `find` authorizes a
     /// topic and looks it up, once for consecutive entries.
-    pub(super) fn of<'a, 'c>(
+    fn of<'a, 'c>(
         named: impl Iterator<Item = CommitEntry<'a>>,
         max_units: usize,
         find: impl Fn(&'a str) -> Result<&'c Arc<Topic>, Refusal>,

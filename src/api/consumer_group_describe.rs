@@ -6,20 +6,16 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::describe_groups::distinct;
 use super::rights::{Rights, split};
-use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::GroupType;
 use crate::engine::group::consumer::{ConsumerDescription, ConsumerMemberDescription, TopicParts};
 use crate::engine::{GroupId, Refusal};
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ConsumerGroupDescribeRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ConsumerGroupDescribeRequest = call.decode()?;
     let rights = call.rights(ctx);
     let (ids, denied) = split(distinct(&request.group_ids), |id| rights.group(Operation::Describe, id.as_str()));
     let denied = denied.into_iter().map(|(id, refusal)| (id, Err(refusal)));

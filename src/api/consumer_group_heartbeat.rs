@@ -8,19 +8,15 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
 use crate::engine::{GroupId, TopicId, TopicName};
 
 /// The value of a rebalance timeout that has not changed.
 const UNCHANGED: i32 = -1;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ConsumerGroupHeartbeatRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ConsumerGroupHeartbeatRequest = call.decode()?;
     let group = GroupId::from(request.group_id.as_str());
     let mut heartbeat = heartbeat(call, request);
     // From version 1 on, the client chooses its member id.

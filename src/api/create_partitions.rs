@@ -6,9 +6,8 @@ use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse
 use kafka_protocol::protocol::StrBytes;
 
 use super::create_topics::denied_once;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::GrowTopic;
@@ -17,33 +16,21 @@ use crate::engine::catalog::GrowTopic;
 mod tests;
 
 /// The request's timeout is ignored, because the partitions exist before the response is sent.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: CreatePartitionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: CreatePartitionsRequest = call.decode()?;
     let (requested, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
     let specs: Vec<GrowTopic> = requested.iter().map(spec).collect();
     let grown =
         if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.grow_topics(specs, request.validate_only).await };
-    let grown = match grown {
-        Ok(grown) => {
-            let to_result = |(name, result): (String, Result<_, _>)| (name, result.map_err(reason));
-            grown.into_iter().map(to_result).collect()
-        }
-        Err(refusal) => {
-            let to_result = |topic: CreatePartitionsTopic| (topic.name.to_string(), Err(unavailable(refusal)));
-            requested.into_iter().map(to_result).collect::<Vec<_>>()
-        }
+    let grown: Vec<_> = match grown {
+        Ok(grown) => grown.into_iter().map(|(name, result)| (name, result.map_err(reason))).collect(),
+        Err(refusal) => requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable(refusal)))).collect(),
     };
     let mut codes = Codes::new(ctx, call);
-    let results = grown.into_iter().chain(denied).map(|(name, grown)| match grown {
-        Ok(()) => topic_result(name),
-        Err((refusal, message)) => {
-            let message = Some(StrBytes::from_string(message));
-            topic_result(name).with_error_code(codes.of(Some(refusal))).with_error_message(message)
-        }
+    let results = grown.into_iter().chain(denied).map(|(name, grown)| {
+        let ((), code, message) = codes.split(grown);
+        topic_result(name).with_error_code(code).with_error_message(message)
     });
     call.encode(&CreatePartitionsResponse::default().with_results(results.collect()))
 }

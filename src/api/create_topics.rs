@@ -7,9 +7,8 @@ use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, Cr
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, split};
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
@@ -25,11 +24,8 @@ const SETTINGS_SINCE: i16 = 5;
 const REPLICATION_FACTOR: i16 = 1;
 
 /// The request's timeout is ignored, because the topics exist before the response is sent (M-228).
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: CreateTopicsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: CreateTopicsRequest = call.decode()?;
     let rights = call.rights(ctx);
     let (requested, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));

@@ -1,13 +1,14 @@
 //! The context of a handler, and the functions that decode a request, encode a response and choose error codes.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use super::rights::RightsCache;
-use super::service::{Incoming, Peer, Reply};
+use super::service::{Handled, Incoming, Peer};
 use super::traces::{Trace, TraceFact};
 use crate::config::{Config, ListenerName};
 use crate::engine::Refusal;
@@ -15,6 +16,19 @@ use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::broker::Broker;
 use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use crate::wire::{Api, codes};
+
+/// What a handler returns. It ends early with `?` if its request cannot be decoded.
+pub(super) type HandlerResult = Result<Handled, Close>;
+
+/// The reason why a request gets no response and its connection is closed.
+#[derive(Debug)]
+pub struct Close(pub(super) String);
+
+impl From<Close> for Handled {
+    fn from(Close(reason): Close) -> Self {
+        Self::Close(reason.into())
+    }
+}
 
 /// The state that all handlers share.
 pub struct Ctx {
@@ -53,9 +67,9 @@ impl Call {
         }
     }
 
-    pub fn trace_reply(&self, reply: &Reply) {
+    pub fn trace_end(&self, handled: &Handled) {
         if let Some(trace) = &self.trace {
-            trace.responded(reply);
+            trace.responded(handled);
         }
     }
 
@@ -70,8 +84,8 @@ impl Call {
         Some(Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string())))
     }
 
-    /// Decodes the body, which has passed the guard. The error is a reply that closes the connection.
-    pub fn decode<M: Decodable>(&self) -> Result<M, Reply> {
+    /// Decodes the body, which has passed the guard.
+    pub fn decode<M: Decodable>(&self) -> Result<M, Close> {
         if is_rewritten(self.api, self.version) {
             return self.decode_rewritten().map(|(message, _)| message);
         }
@@ -79,22 +93,20 @@ impl Call {
     }
 
     /// Decodes a version that the codec lacks as the one before it. Also returns the flags that the version has added.
-    pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Reply> {
+    pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Close> {
         let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body).map_err(undecodable)?;
         Ok((M::decode(&mut body, self.version - 1).map_err(undecodable)?, flags))
     }
 
     /// Decodes the body as an earlier version that has the same fields.
-    pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Reply> {
+    pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Close> {
         M::decode(&mut self.body.clone(), version).map_err(undecodable)
     }
 
-    pub fn encode<M: Encodable>(&self, message: &M) -> Reply {
+    pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
         let mut body = BytesMut::new();
-        match message.encode(&mut body, self.version) {
-            Ok(()) => Reply::Response(vec![body.freeze()]),
-            Err(error) => Reply::Close(format!("the response cannot be encoded: {error}").into()),
-        }
+        message.encode(&mut body, self.version).map_err(|error| unencodable(&error))?;
+        Ok(Handled::Response(vec![body.freeze()]))
     }
 
     /// Returns the error code for a refusal in this API and version, without counting it.
@@ -103,8 +115,12 @@ impl Call {
     }
 }
 
-pub(super) fn undecodable(error: impl std::fmt::Display) -> Reply {
-    Reply::Close(format!("cannot be decoded: {error}").into())
+pub(super) fn undecodable(error: impl Display) -> Close {
+    Close(format!("cannot be decoded: {error}"))
+}
+
+fn unencodable(error: &dyn Display) -> Close {
+    Close(format!("the response cannot be encoded: {error}"))
 }
 
 impl Ctx {
@@ -136,6 +152,17 @@ impl<'a> Codes<'a> {
         }
         self.call.code(refusal)
     }
+
+    /// Splits a result into its content, error code and error message.
+    pub(super) fn split<T: Default>(
+        &mut self,
+        result: Result<T, (Refusal, impl Into<StrBytes>)>,
+    ) -> (T, i16, Option<StrBytes>) {
+        match result {
+            Ok(content) => (content, codes::NONE, None),
+            Err((refusal, why)) => (T::default(), self.of(Some(refusal)), Some(why.into())),
+        }
+    }
 }
 
 /// Refuses a request to a disabled API. `response` builds the response from the request and the error code.
@@ -144,9 +171,6 @@ pub(super) fn refuse<Q: Decodable, A: Encodable>(
     call: &Call,
     refusal: Refusal,
     response: impl FnOnce(Q, i16) -> A,
-) -> Reply {
-    match call.decode() {
-        Ok(request) => call.encode(&response(request, Codes::new(ctx, call).of(Some(refusal)))),
-        Err(close) => close,
-    }
+) -> HandlerResult {
+    call.encode(&response(call.decode()?, Codes::new(ctx, call).of(Some(refusal))))
 }

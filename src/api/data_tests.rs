@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
-use super::service::{Incoming, Peer, Reply, Service};
+use super::service::{Handled, Incoming, Peer, Service};
 use super::{Call, Ctx, Handlers};
 use crate::clock::Clock;
 use crate::config::{Config, HostPort, ListenerName};
@@ -79,7 +79,7 @@ impl Bench {
         self.call(api, version, body.freeze())
     }
 
-    async fn reply<Q: Encodable>(&self, api: Api, version: i16, request: &Q) -> Reply {
+    async fn reply<Q: Encodable>(&self, api: Api, version: i16, request: &Q) -> Handled {
         let mut body = BytesMut::new();
         request.encode(&mut body, version).unwrap();
         let incoming = Incoming { api, version, correlation_id: 1, client_id: None, body: body.freeze() };
@@ -87,7 +87,7 @@ impl Bench {
     }
 
     pub(super) async fn send<Q: Encodable, A: Decodable>(&self, api: Api, version: i16, request: &Q) -> A {
-        let Reply::Response(pieces) = self.reply(api, version, request).await else { panic!("no response") };
+        let Handled::Response(pieces) = self.reply(api, version, request).await else { panic!("no response") };
         let mut whole = BytesMut::new();
         pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
         let mut whole = whole.freeze();
@@ -252,8 +252,8 @@ async fn produce_refuses_as_kafka_does() {
         assert_eq!(codes(bench.produce(9, &request).await), expected, "{rule}");
     }
     let zero = |batch| produce(0, None, vec![("t", 0, batch)]);
-    assert!(matches!(bench.reply(Api::Produce, 9, &zero(batch(1))).await, Reply::Nothing), "T-312");
-    assert!(matches!(bench.reply(Api::Produce, 9, &zero(Bytes::new())).await, Reply::Close(_)), "T-312");
+    assert!(matches!(bench.reply(Api::Produce, 9, &zero(batch(1))).await, Handled::Nothing), "T-312");
+    assert!(matches!(bench.reply(Api::Produce, 9, &zero(Bytes::new())).await, Handled::Close(_)), "T-312");
     bench.running.stop().await.unwrap();
 }
 

@@ -8,15 +8,14 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
-use super::ctx::{Call, Ctx, refuse};
-use super::service::Reply;
+use super::ctx::{Call, Ctx, HandlerResult, refuse};
 use crate::engine::Refusal;
 use crate::engine::access::Principal;
 
 /// The first version that distinguishes a token's requester from its owner.
 const NAMES_REQUESTER_SINCE: i16 = 3;
 
-pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn create(ctx: &Ctx, call: &Call) -> HandlerResult {
     let version = call.version;
     refuse(ctx, call, refusal(call), |_: CreateDelegationTokenRequest, code| {
         let (kind, name) = (StrBytes::from_static_str("User"), text(call.peer.principal().name()));
@@ -34,19 +33,19 @@ pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
     })
 }
 
-pub(super) fn renew(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn renew(ctx: &Ctx, call: &Call) -> HandlerResult {
     refuse(ctx, call, refusal(call), |_: RenewDelegationTokenRequest, code| {
         RenewDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(no_time(call))
     })
 }
 
-pub(super) fn expire(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn expire(ctx: &Ctx, call: &Call) -> HandlerResult {
     refuse(ctx, call, refusal(call), |_: ExpireDelegationTokenRequest, code| {
         ExpireDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(no_time(call))
     })
 }
 
-pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     refuse(ctx, call, refusal(call), |_: DescribeDelegationTokenRequest, code| {
         DescribeDelegationTokenResponse::default().with_error_code(code)
     })

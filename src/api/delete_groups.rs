@@ -5,20 +5,16 @@ use std::collections::BTreeSet;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId as WireGroup};
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
-use super::service::Reply;
 use crate::engine::GroupId;
 use crate::engine::access::Operation;
 
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DeleteGroupsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DeleteGroupsRequest = call.decode()?;
     let (names, denied) = split(distinct(request.groups_names), |name| call.rights(ctx).group(Operation::Delete, name));
     let ids: Vec<GroupId> = names.iter().map(|name| GroupId::from(name.as_str())).collect();
     let deleted = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.delete_groups(ids).await };

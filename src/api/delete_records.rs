@@ -6,22 +6,18 @@ use kafka_protocol::messages::delete_records_request::DeleteRecordsTopic;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::join::join_all;
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::{Offset, PartitionId, Refusal};
+use crate::runtime::futures::join_all;
 
 #[cfg(test)]
 mod tests;
 
 /// Partitions succeed or fail independently. The timeout is ignored, and the response waits until they are stored.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DeleteRecordsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DeleteRecordsRequest = call.decode()?;
     let (catalog, requested) = (ctx.broker.catalog(), distinct(&request.topics));
     let partitions = requested.iter().flat_map(|(topic, partitions)| {
         let topic = call.rights(ctx).topic(Operation::Delete, topic).map(|()| *topic);

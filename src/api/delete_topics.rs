@@ -8,9 +8,8 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert::topic as wire_name;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, Rights, Verdict, split};
-use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::{Refusal, TopicId, TopicName};
@@ -31,11 +30,8 @@ enum DeleteTarget {
 }
 
 /// The request's timeout is ignored, because the topics are deleted before the response is sent.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DeleteTopicsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DeleteTopicsRequest = call.decode()?;
     let (catalog, rights) = (ctx.broker.catalog(), call.rights(ctx));
     // Denied entries are removed first. Finding duplicates among them would reveal which name belongs to which id.
     let (allowed, denied) = split(named(request), |named| authorize(rights, &catalog, named));

@@ -4,16 +4,12 @@ use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 
 /// The response has the advertised address of the listener that received the request (M-218).
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeClusterRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeClusterRequest = call.decode()?;
     if let Err((refusal, message)) = check_endpoint(request.endpoint_type) {
         let mut codes = Codes::new(ctx, call);
         let code = codes.of(Some(refusal));

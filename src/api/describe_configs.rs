@@ -9,9 +9,8 @@ use kafka_protocol::messages::describe_configs_response::{
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::DENIED;
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
@@ -22,11 +21,8 @@ mod tests;
 /// The most groups and subscriptions in a request. Any name gets their defaults, which take a hundred times its size.
 const MAX_NAMED_FREELY: usize = 1_000;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeConfigsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeConfigsRequest = call.decode()?;
     let all_known = request.resources.iter().all(|one| ResourceKind::from_code(one.resource_type).is_some());
     let mut codes = Codes::new(ctx, call);
     let (mut results, mut named_freely) = (Vec::new(), 0..MAX_NAMED_FREELY);

@@ -7,9 +7,8 @@ use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
-use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::{GroupDescription, MemberDescription};
 use crate::engine::{GroupId, Refusal};
@@ -23,11 +22,8 @@ const NOT_FOUND_ERROR_SINCE: i16 = 6;
 /// The state reported for a group that does not exist.
 const DEAD: &str = "Dead";
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeGroupsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeGroupsRequest = call.decode()?;
     let rights = call.rights(ctx);
     let (ids, denied) = split(distinct(&request.groups), |id| rights.group(Operation::Describe, id.as_str()));
     let denied = denied.into_iter().map(|(id, refusal)| (id, Err(refusal)));

@@ -10,8 +10,7 @@ use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::{by_topic, topic};
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::PartitionId;
 use crate::engine::catalog::Catalog;
 use crate::runtime::disk_use::DiskUse;
@@ -20,11 +19,8 @@ use crate::runtime::disk_use::DiskUse;
 mod tests;
 
 /// The single directory is always reported, whichever partitions are requested (M-243).
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeLogDirsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeLogDirsRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
     let measured = ctx.broker.disk_use(requested(&catalog, request.topics.as_deref())).await;
     let mut codes = Codes::new(ctx, call);

@@ -7,18 +7,14 @@ use kafka_protocol::messages::describe_producers_response::{
 };
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::check_name;
 use crate::engine::partition::ProducerState;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeProducersRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeProducersRequest = call.decode()?;
     // Duplicates are skipped, because each would add the whole list of producers to the response.
     let (mut codes, mut seen) = (Codes::new(ctx, call), BTreeSet::new());
     let mut topics = Vec::with_capacity(request.topics.len());

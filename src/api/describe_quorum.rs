@@ -6,19 +6,15 @@ use kafka_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumRe
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::catalog::CLUSTER_METADATA;
 
 /// The first version that reports the nodes' listeners.
 const NODES_SINCE: i16 = 2;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeQuorumRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeQuorumRequest = call.decode()?;
     if !is_metadata_partition(&request.topics) {
         let code = Codes::new(ctx, call).of(Some(Refusal::UnknownTopicOrPartition));
         let topics = request.topics.into_iter().map(|topic| unknown(topic, code)).collect();

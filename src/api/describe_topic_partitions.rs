@@ -11,10 +11,9 @@ use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest, Describ
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::topic as wire_name;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::metadata::visible;
 use super::rights::split;
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
@@ -32,11 +31,8 @@ struct PageStart {
 
 type TopicLookup = (StrBytes, Result<Arc<Topic>, Refusal>);
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeTopicPartitionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeTopicPartitionsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let names: BTreeSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect();
     let start = request

@@ -6,19 +6,15 @@ use kafka_protocol::messages::describe_transactions_response::{TopicData, Transa
 use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
-use super::service::Reply;
 use crate::engine::TransactionalId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::describe::TxnDescription;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeTransactionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeTransactionsRequest = call.decode()?;
     let ids = distinct(request.transactional_ids.iter().map(|id| id.as_str()));
     let rights = call.rights(ctx);
     let (ids, denied) = split(ids, |id| rights.transactional_id(Operation::Describe, id.as_str()));

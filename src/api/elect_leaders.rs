@@ -6,19 +6,15 @@ use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::topic as wire_name;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::catalog::Catalog;
 
 /// The election types are 0 (preferred) and 1 (unclean).
 const KINDS: std::ops::RangeInclusive<i8> = 0..=1;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ElectLeadersRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ElectLeadersRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let catalog = ctx.broker.catalog();
     let is_kind = KINDS.contains(&request.election_type);

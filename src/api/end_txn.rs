@@ -6,16 +6,12 @@
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::traces::TraceFact;
 use crate::engine::{Outcome, TransactionalId};
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: EndTxnRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: EndTxnRequest = call.decode()?;
     let id = TransactionalId::from(request.transactional_id.as_str());
     let producer = convert::producer(request.producer_id, request.producer_epoch);
     let outcome = if request.committed { Outcome::Commit } else { Outcome::Abort };

@@ -7,14 +7,15 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Decodable;
 
 use super::produce::report_all;
-use super::refused::{can_be_refused, refused};
-use super::service::Reply;
-use super::{Call, Ctx, dispatch, rights};
+pub use super::refused::can_be_refused as can_inject_error;
+use super::refused::refused;
+use super::service::Handled;
+use super::{Call, Close, Ctx, HandlerResult, dispatch, rights};
 use crate::runtime::faults::{Faults, RequestPattern};
 use crate::wire::Api;
 
 /// Handles a request and applies any matching fault. A request that is denied in any part triggers no fault.
-pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> HandlerResult {
     if !faults.affects(call.api.key()) || !rights::allows_all(ctx, call) {
         return dispatch(ctx, call).await;
     }
@@ -24,23 +25,20 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
         client_id: call.client_id.clone(),
     };
     let clock = ctx.broker.clock();
-    if let Some((number, code)) = faults.error_for(&request, clock.now()) {
-        match refused(ctx, call, code) {
-            Ok(None) => {}
-            Ok(Some(reply)) | Err(reply) if faults.trigger(number, clock.now()) => {
-                if call.api == Api::Produce {
-                    report_all(ctx, call, code);
-                }
-                return reply;
-            }
-            Ok(Some(_)) | Err(_) => {}
+    if let Some((number, code)) = faults.error_for(&request, clock.now())
+        && let Some(refusal) = refused(ctx, call, code).transpose()
+        && faults.trigger(number, clock.now())
+    {
+        if call.api == Api::Produce {
+            report_all(ctx, call, code);
         }
+        return refusal;
     }
-    let reply = dispatch(ctx, call).await;
-    if succeeded(call, &reply) && faults.loses_response(&request, clock.now()) {
-        return Reply::Close("an injected fault dropped the response".into());
+    let handled = dispatch(ctx, call).await?;
+    if succeeded(call, &handled) && faults.loses_response(&request, clock.now()) {
+        return Err(Close("an injected fault dropped the response".to_owned()));
     }
-    reply
+    Ok(handled)
 }
 
 /// The APIs whose requests name a transactional id.
@@ -55,10 +53,6 @@ pub const TRANSACTIONAL: &[Api] = &[
 
 /// The APIs whose responses a fault can drop.
 pub const LOSABLE: &[Api] = &[Api::Produce, Api::EndTxn];
-
-pub fn can_inject_error(api: Api) -> bool {
-    can_be_refused(api)
-}
 
 /// Returns the transactional id of the request, if it has one.
 fn transactional_id(call: &Call) -> Option<String> {
@@ -83,8 +77,8 @@ fn transactional_id(call: &Call) -> Option<String> {
 }
 
 /// Whether the whole request succeeded. Only the response to such a request may be dropped.
-fn succeeded(call: &Call, reply: &Reply) -> bool {
-    let Reply::Response(pieces) = reply else { return false };
+fn succeeded(call: &Call, handled: &Handled) -> bool {
+    let Handled::Response(pieces) = handled else { return false };
     let mut body = bytes::Bytes::from(pieces.concat());
     if call.api == Api::EndTxn {
         EndTxnResponse::decode(&mut body, call.version).is_ok_and(|response| response.error_code == 0)

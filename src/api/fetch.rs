@@ -10,10 +10,9 @@ use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::FetchPartition;
 use tokio::time::sleep;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::join::first;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
-use super::service::{Piece, Reply};
+use super::service::{Handled, Piece};
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use crate::engine::access::Operation;
@@ -22,20 +21,18 @@ use crate::engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffset
 use crate::engine::fetch::{FETCH_MAX_BYTES, FetchPosition, Isolation};
 use crate::engine::{PartitionId, Refusal, TopicKey};
 use crate::runtime::fetch_sessions::FetchSession;
+use crate::runtime::futures::first;
 use crate::wire::codes::NONE;
 use crate::wire::fetch_response::{Partition, Payload, Writer};
 use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: FetchRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: FetchRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let mut session = match session(ctx, call, &request) {
         Ok(session) => session,
-        Err(refusal) => return Reply::Response(Writer::refusal(call.version, codes.of(Some(refusal)))),
+        Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
     };
     let rights = call.rights(ctx);
     let (limits, isolation) =
@@ -76,7 +73,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     for (topic, partitions) in topics {
         writer.topic(&topic, partitions.into_iter());
     }
-    Reply::from(writer.end())
+    Ok(Handled::from(writer.end()))
 }
 
 /// Takes the request's session. One that the request continues with the other kind of topic keys is closed (F-708).
@@ -92,10 +89,10 @@ fn trace_partitions(ctx: &Ctx, call: &Call, named: &[PartitionFetch]) {
 }
 
 /// Answers without partitions. An existing session continues, and no new one is created (V-162).
-fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> Reply {
+fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> HandlerResult {
     session.decline();
     let id = session.end(|| SessionPartitions::of(Vec::new()));
-    Reply::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end())
+    Ok(Handled::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end()))
 }
 
 /// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.

@@ -5,9 +5,8 @@ use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
-use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{CreateTopic, OFFSETS};
@@ -30,11 +29,8 @@ struct CoordinatorAddress {
     port: i32,
 }
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: FindCoordinatorRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: FindCoordinatorRequest = call.decode()?;
     let rights = call.rights(ctx);
     let is_allowed = |key: &StrBytes| authorize(rights, request.key_type, key).is_ok();
     let is_any_allowed = rights.are_unrestricted() || keys(&request, call.version).iter().any(is_allowed);

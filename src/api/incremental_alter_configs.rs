@@ -4,24 +4,18 @@ use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsRes
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
-use super::alter_configs::{change, code_and_message};
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::alter_configs::change;
+use super::ctx::{Call, Ctx, HandlerResult};
 use crate::engine::catalog::{Change, ChangeConfigs};
 
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: IncrementalAlterConfigsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: IncrementalAlterConfigsRequest = call.decode()?;
     let changes = request.resources.iter().map(to_change).collect();
     let changed = change(ctx, call, changes, request.validate_only).await;
-    let mut codes = Codes::new(ctx, call);
-    let responses = request.resources.into_iter().zip(changed).map(|(resource, changed)| {
-        let (code, message) = code_and_message(changed, &mut codes);
+    let responses = request.resources.into_iter().zip(changed).map(|(resource, ((), code, message))| {
         AlterConfigsResourceResponse::default()
             .with_error_code(code)
             .with_error_message(message)

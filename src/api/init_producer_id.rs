@@ -2,8 +2,7 @@
 
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::traces::TraceFact;
 use crate::engine::txn::init::expected_producer;
 use crate::engine::{Producer, Refusal, TransactionalId};
@@ -11,16 +10,9 @@ use crate::engine::{Producer, Refusal, TransactionalId};
 /// The first version with the flags `Enable2Pc` and `KeepPreparedTxn`.
 const TWO_PHASES_SINCE: i16 = 6;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let decoded = if call.version >= TWO_PHASES_SINCE {
-        call.decode_rewritten()
-    } else {
-        call.decode().map(|it| (it, Vec::new()))
-    };
-    let (request, flags): (InitProducerIdRequest, _) = match decoded {
-        Ok(decoded) => decoded,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let (request, flags): (InitProducerIdRequest, _) =
+        if call.version >= TWO_PHASES_SINCE { call.decode_rewritten()? } else { (call.decode()?, Vec::new()) };
     let id = request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str()));
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));

@@ -5,19 +5,15 @@ use kafka_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::{JoinReply, JoinRequest, JoinVersion, JoinedMember};
 use crate::engine::{GroupId, MemberId};
 
 /// The maximum length of a member id's prefix. A full client id plus the suffix could exceed the limit for strings.
 const PREFIX_CHARS: usize = 255;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: JoinGroupRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: JoinGroupRequest = call.decode()?;
     let fresh_member = ctx.broker.new_member_id(&member_id_prefix(call, &request));
     let join = join(call, &request, fresh_member);
     let (group, member) = (GroupId::from(request.group_id.as_str()), join.member.clone());

@@ -4,8 +4,7 @@ use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::{LeaveReply, LeavingMember};
 use crate::engine::{GroupId, Refusal};
 
@@ -14,11 +13,8 @@ const BATCHED: i16 = 3;
 /// A client's reason is truncated to this length, as in Kafka.
 const REASON_CHARS: usize = 255;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: LeaveGroupRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: LeaveGroupRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let response = match leave(ctx, call.version, &request).await {
         Err(refusal) => LeaveGroupResponse::default().with_error_code(codes.of(Some(refusal))),

@@ -6,8 +6,7 @@ use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 
 use super::convert::text;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::catalog::ResourceKind;
 
@@ -15,11 +14,8 @@ const CLIENT_METRICS: i8 = 16;
 const ALL: [i8; 5] = [2, 4, 8, CLIENT_METRICS, 32];
 
 /// Version 0 lists only client metrics resources.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ListConfigResourcesRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ListConfigResourcesRequest = call.decode()?;
     let refused = |refusal| {
         call.encode(&ListConfigResourcesResponse::default().with_error_code(Codes::new(ctx, call).of(Some(refusal))))
     };

@@ -5,8 +5,7 @@ use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::GroupId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::GroupListing;
@@ -14,11 +13,8 @@ use crate::engine::group::GroupListing;
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ListGroupsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ListGroupsRequest = call.decode()?;
     let rights = call.rights(ctx);
     let all_visible = rights.allow_on_cluster(Operation::Describe);
     if !all_visible && !rights.may_describe_any(ResourceType::Group) {

@@ -6,20 +6,16 @@ use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::join::join_all;
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::access::Operation;
 use crate::engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
 use crate::engine::{Offset, PartitionId, Refusal};
+use crate::runtime::futures::join_all;
+use crate::runtime::log_reads::TimestampMatch;
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
-use crate::runtime::reading::TimestampMatch;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ListOffsetsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ListOffsetsRequest = call.decode()?;
     let isolation = Isolation::of(request.isolation_level);
     let repeated = repeated(&request);
     let catalog = ctx.broker.catalog();

@@ -2,12 +2,9 @@
 
 use kafka_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 
-use super::service::Reply;
-use super::{Call, Ctx};
+use super::{Call, Ctx, HandlerResult};
 
-pub(super) fn handle(_ctx: &Ctx, call: &Call) -> Reply {
-    match call.decode::<ListPartitionReassignmentsRequest>() {
-        Ok(_) => call.encode(&ListPartitionReassignmentsResponse::default()),
-        Err(close) => close,
-    }
+pub(super) fn handle(_ctx: &Ctx, call: &Call) -> HandlerResult {
+    call.decode::<ListPartitionReassignmentsRequest>()?;
+    call.encode(&ListPartitionReassignmentsResponse::default())
 }

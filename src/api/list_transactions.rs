@@ -8,17 +8,13 @@ use kafka_protocol::protocol::StrBytes;
 use regex_lite::{Regex, RegexBuilder};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::access::ResourceType;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ListTransactionsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ListTransactionsRequest = call.decode()?;
     let pattern = request.transactional_id_pattern.clone();
     let (filter, unknown) = Filter::of(request, ctx.broker.clock().now().wall_ms);
     let (listed, refusal) = match list(ctx, call, &filter, pattern.as_deref()).await {

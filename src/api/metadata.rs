@@ -10,9 +10,8 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::Rights;
-use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use crate::engine::{Refusal, TopicId};
@@ -50,11 +49,8 @@ impl RequestedTopic {
     }
 }
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: MetadataRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: MetadataRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
     response.topics = match select_topics(&request, call.version) {

@@ -41,7 +41,6 @@ mod find_coordinator;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
-pub(crate) mod join;
 mod join_group;
 mod leave_group;
 mod list_config_resources;
@@ -77,7 +76,8 @@ use std::sync::Arc;
 
 pub use api_versions::offer;
 pub use ctx::{Call, Ctx};
-use service::{Incoming, Peer, Reply, ReplyFuture, Service};
+use ctx::{Close, HandlerResult};
+use service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use traces::Traces;
 
 use crate::wire::Api;
@@ -100,7 +100,7 @@ impl Handlers {
 }
 
 impl Service for Handlers {
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
         let Some(trace) = trace else {
@@ -108,15 +108,15 @@ impl Service for Handlers {
         };
         let call = call.traced(Arc::clone(&trace));
         trace.follow(Box::pin(async move {
-            let reply = handle(&ctx, &call).await;
-            call.trace_reply(&reply);
-            reply
+            let handled = handle(&ctx, &call).await;
+            call.trace_end(&handled);
+            handled
         }))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
-        Box::pin(async move { produce::refuse_long(&ctx, &call) })
+        Box::pin(async move { produce::refuse_long(&ctx, &call).unwrap_or_else(Handled::from) })
     }
 
     fn has_memory_waiters(&self) -> bool {
@@ -128,18 +128,18 @@ impl Service for Handlers {
     }
 }
 
-async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    if let Err(denied) = rights::admit(ctx, call) {
-        return denied;
-    }
-    match ctx.broker.faults() {
-        None => dispatch(ctx, call).await,
-        Some(faults) => faults::handle(ctx, call, faults).await,
-    }
+async fn handle(ctx: &Ctx, call: &Call) -> Handled {
+    let result = match (rights::denial(ctx, call), ctx.broker.faults()) {
+        (Ok(None), None) => dispatch(ctx, call).await,
+        (Ok(None), Some(faults)) => faults::handle(ctx, call, faults).await,
+        (Ok(Some(denied)), _) => Ok(denied),
+        (Err(close), _) => Err(close),
+    };
+    result.unwrap_or_else(Handled::from)
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
-async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
+async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
     match call.api {
         Api::Produce => produce::handle(ctx, call).await,
         Api::Fetch => fetch::handle(ctx, call).await,

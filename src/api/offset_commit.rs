@@ -8,10 +8,8 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::commit_entries::{CommitEntries, CommitEntry};
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
-use super::topic_keys::{Named, echoed};
-use crate::engine::access::Operation;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::topic_keys::echoed;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, PartitionId};
 use crate::runtime::messages::CommitOffsets;
@@ -22,25 +20,27 @@ const NO_RETENTION: i64 = -1;
 /// The first version that members of the consumer protocol may use (O-610).
 const MEMBER_EPOCHS_SINCE: i16 = 9;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: OffsetCommitRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
-    let catalog = ctx.broker.catalog();
-    let find = |name| Named::spelled(call, name).find(&catalog, call.rights(ctx), Operation::Read);
-    let mut entries = CommitEntries::of(named(&request.topics), ctx.config.groups.offset_metadata_max_bytes, find);
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetCommitRequest = call.decode()?;
+    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
     let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets, call.version)).await,
     };
-    let (mut codes, mut verdicts) = (Codes::new(ctx, call), entries.verdicts(verdict));
-    let results = request.topics.into_iter().map(|topic| {
+    let mut codes = Codes::new(ctx, call);
+    respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
+}
+
+/// `codes` has the error code of each partition, in request order.
+pub(super) fn respond(
+    call: &Call,
+    topics: Vec<OffsetCommitRequestTopic>,
+    codes: &mut dyn Iterator<Item = i16>,
+) -> HandlerResult {
+    let result = |(index, code)| PartitionResult::default().with_partition_index(index).with_error_code(code);
+    let results = topics.into_iter().map(|topic| {
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-        let result = |(index, verdict)| {
-            PartitionResult::default().with_partition_index(index).with_error_code(codes.of(verdict))
-        };
-        let partitions = indexes.zip(verdicts.by_ref()).map(result).collect();
+        let partitions = indexes.zip(&mut *codes).map(result).collect();
         let (name, id) = echoed(call, topic.name);
         TopicResult::default().with_name(name).with_topic_id(id).with_partitions(partitions)
     });

@@ -6,9 +6,8 @@ use kafka_protocol::messages::offset_delete_response::{
 };
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::Rights;
-use super::service::Reply;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Catalog;
 use crate::engine::{GroupId, PartitionId, Refusal};
@@ -17,11 +16,8 @@ use crate::engine::{GroupId, PartitionId, Refusal};
 mod tests;
 
 /// The group is validated even if the request has no valid partition (G-466).
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: OffsetDeleteRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetDeleteRequest = call.decode()?;
     let parts = known(&ctx.broker.catalog(), call.rights(ctx), &request.topics);
     let group = GroupId::from(request.group_id.as_str());
     let deleted = ctx.broker.delete_offsets(group, parts.iter().copied().flatten().collect()).await;

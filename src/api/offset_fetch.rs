@@ -8,15 +8,14 @@ use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Ctx};
+use super::ctx::{Call, Ctx, HandlerResult};
 use super::rights::{Verdict, split};
-use super::service::Reply;
 use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{GroupId, MemberClaim, PartitionId, Refusal};
-use crate::wire::guard::earlier::spell;
+use crate::wire::guard::earlier::id_to_name;
 
 /// The first version that fetches several groups at once (O-631).
 pub(super) const BATCHED: i16 = 8;
@@ -49,11 +48,8 @@ struct Topic<T> {
     parts: Vec<T>,
 }
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: OffsetFetchRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetFetchRequest = call.decode()?;
     let require_stable = request.require_stable;
     let mut requested = BTreeSet::new();
     let mut found = Vec::new();
@@ -74,7 +70,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
 pub(super) fn authorize_all(ctx: &Ctx, call: &Call, request: OffsetFetchRequest) -> Verdict {
     let (rights, catalog) = (call.rights(ctx), ctx.broker.catalog());
     let authorize =
-        |topic: &Topic<i32>| Named::spelled(call, &topic.name).authorize(&catalog, rights, Operation::Describe);
+        |topic: &Topic<i32>| Named::of_offsets(call, &topic.name).authorize(&catalog, rights, Operation::Describe);
     queries(call.version, request).iter().try_for_each(|query| {
         rights.group(Operation::Describe, &query.group)?;
         query.topics.iter().flatten().try_for_each(authorize)
@@ -134,7 +130,7 @@ async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool
             let catalog = ctx.broker.catalog();
             let as_requested = |topic: Topic<_>| match catalog.topic(&topic.name) {
                 Some(known) if call.api.names_topics_by_id(call.version) => {
-                    Topic { name: convert::text(&spell(known.id)).into(), ..topic }
+                    Topic { name: convert::text(&id_to_name(known.id)).into(), ..topic }
                 }
                 Some(_) | None => topic,
             };
@@ -144,11 +140,11 @@ async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool
         Some(mut requested) => {
             let catalog = ctx.broker.catalog();
             // An unknown name has no offsets, but an unknown id is an error (O-622, O-624).
-            (requested, denied) = split(requested, |topic| match Named::spelled(call, &topic.name) {
+            (requested, denied) = split(requested, |topic| match Named::of_offsets(call, &topic.name) {
                 Named::ByName(name) => rights.topic(Operation::Describe, name),
                 id @ Named::ById(_) => id.find(&catalog, rights, Operation::Describe).map(drop),
             });
-            let ids = resolve(&requested, |name, index| Named::spelled(call, name).lookup(&catalog)?.part(index));
+            let ids = resolve(&requested, |name, index| Named::of_offsets(call, name).lookup(&catalog)?.part(index));
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
             match ctx.broker.fetch_offsets(id, member, Some(known), require_stable).await {
                 Ok(seen) => Ok(in_request_order(ids, seen)),

@@ -4,20 +4,16 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPa
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::join::join_all;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
-use super::service::Reply;
 use crate::engine::access::Operation;
 use crate::engine::fetch::check_leader_epoch;
 use crate::engine::{Offset, PartitionId, Refusal};
+use crate::runtime::futures::join_all;
 use crate::runtime::readable::whole_bounds;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: OffsetForLeaderEpochRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetForLeaderEpochRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
     let requested = request.topics.iter().flat_map(|topic| {
         let known = authorize(call.rights(ctx), &topic.topic).map(|()| catalog.topic(&topic.topic));

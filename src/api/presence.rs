@@ -7,10 +7,10 @@
 //! The end of the stream cannot arrive while the receive buffer is full, or through a proxy that has stalled.
 //! `runtime/aborts.rs` therefore protects transactions without relying on it.
 
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{OnceLock, Weak};
+
+use crate::runtime::futures::noting_wait;
 
 /// The socket of a connection.
 pub trait Hangup: Send + Sync {
@@ -67,15 +67,4 @@ impl Presence {
     pub fn aborts_before(&self) -> u64 {
         self.aborts_before.load(Ordering::Relaxed)
     }
-}
-
-/// Awaits `step`, and also returns whether it was not ready at once.
-pub async fn noting_wait<T>(step: impl Future<Output = T>) -> (T, bool) {
-    let (mut step, mut has_waited) = (pin!(step), false);
-    poll_fn(|context| {
-        let polled = step.as_mut().poll(context).map(|done| (done, has_waited));
-        has_waited = true;
-        polled
-    })
-    .await
 }

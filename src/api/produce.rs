@@ -15,22 +15,18 @@ mod retry;
 mod validate;
 
 use std::collections::BTreeSet;
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 
-use kafka_protocol::messages::ProduceRequest;
-use kafka_protocol::messages::ProduceResponse;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
+use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::join::join_all;
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
-use super::service::Reply;
+use super::service::Handled;
 use super::throttle;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
@@ -52,36 +48,42 @@ const ADMIN_CLIENT: &str = "__admin_client";
 /// Handles one request. Its batches reach the partitions' mailboxes before those of the connection's next request.
 /// Normally that happens on the first poll. While a batch is validated on another thread, or its partition is added to
 /// a transaction, later requests queue behind it.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ProduceRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ProduceRequest = call.decode()?;
     let throttle_ms = throttle::produce(ctx, call);
-    let (interest, presence) = (Interest::of(ctx, call), &call.peer.state.presence);
+    let (interest, presence) = (&Interest::of(ctx, call), &call.peer.state.presence);
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
     let adds = implicit_add::is_needed(ctx, call, &request, &validated);
-    let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long || adds);
-    let mut turn = match &position {
-        Some(position) => Some(presence.look_after(position.turn()).await),
-        None => None,
-    };
-    if takes_long {
-        validated = presence.look_after(validate_slow(ctx, call, validated)).await;
-    }
-    let mut validated = require_one_producer(validated);
-    if let Err(reply) = interest.check(&validated) {
-        return reply;
-    }
-    record_reconnect(ctx, call, &validated);
-    if adds {
-        presence.look_after(implicit_add::add(ctx, call, &mut validated)).await;
-        if let Err(reply) = interest.check(&validated) {
-            return reply;
+    let prepare = move |has_queued: bool| async move {
+        if has_queued {
+            presence.look();
         }
+        if takes_long {
+            validated = presence.look_after(validate_slow(ctx, call, validated)).await;
+        }
+        let mut validated = require_one_producer(validated);
+        interest.check(&validated)?;
+        record_reconnect(ctx, call, &validated);
+        if adds {
+            presence.look_after(implicit_add::add(ctx, call, &mut validated)).await;
+            interest.check(&validated)?;
+        }
+        Ok(validated.into_iter().map(|validated| store(ctx, call, interest, validated)).collect())
+    };
+    match ctx.broker.produce_in_order(call.peer.connection, takes_long || adds, prepare).await {
+        Ok(stored) => respond(ctx, call, request, stored, throttle_ms),
+        Err(given_up) => Ok(given_up),
     }
-    let stored = validated.into_iter().map(async |validated| match validated {
+}
+
+async fn store(
+    ctx: &Ctx,
+    call: &Call,
+    interest: &Interest<'_>,
+    validated: Validated,
+) -> Result<Produced, ProduceError> {
+    match validated {
         Validated::Accepted(part, batch) => {
             let producer_id = batch.header.producer_id;
             let produced = ctx.broker.produce(part, batch, || interest.remains(producer_id)).await;
@@ -89,20 +91,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         }
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
-    });
-    let mut stored = pin!(join_all(stored.collect()));
-    let stored = poll_fn(|context| {
-        let _one_flush = ctx.broker.router().partitions.commits().batching();
-        let polled = stored.as_mut().poll(context);
-        // Every batch is in its mailbox now, so the connection's next request may proceed.
-        turn = None;
-        polled
-    });
-    let stored = stored.await;
-    if request.acks == 0 {
-        return reply_without_acks(ctx, call, &stored);
     }
-    call.encode(&response(ctx, call, request, stored).with_throttle_time_ms(throttle_ms))
 }
 
 /// From version 11 on, a batch for a partition that was not added gets TRANSACTION_ABORTABLE (T-373). That refusal comes
@@ -118,11 +107,8 @@ fn for_version(refused: AppendRefusal, version: i16) -> AppendRefusal {
 
 /// Refuses a request longer than `net.max_request_bytes`, whose records were discarded. A batch that would fit in a
 /// request of its own gets a retriable error.
-pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ProduceRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ProduceRequest = call.decode()?;
     let refused = |partition: &PartitionProduceData| {
         let (refusal, what) = match &partition.records {
             Some(_) => (Refusal::MessageTooLarge, "the batch is"),
@@ -141,12 +127,8 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
             .iter()
             .map(move |partition| allowed.map_err(ProduceError::from).and_then(|()| refused(partition)))
     });
-    let stored: Vec<_> = stored.collect();
-    if request.acks == 0 {
-        reply_without_acks(ctx, call, &stored)
-    } else {
-        call.encode(&response(ctx, call, request, stored))
-    }
+    let stored = stored.collect();
+    respond(ctx, call, request, stored, 0)
 }
 
 pub(super) fn named<'a>(call: &Call, topic: &'a TopicProduceData) -> Named<'a> {
@@ -395,24 +377,24 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
     }
 }
 
-/// With acks=0 there is no response, so an error closes the connection (T-312).
-fn reply_without_acks(ctx: &Ctx, call: &Call, stored: &[Result<Produced, ProduceError>]) -> Reply {
-    let mut codes = Codes::new(ctx, call);
-    let mut worst = None;
-    for refused in stored.iter().filter_map(|stored| stored.as_ref().err()) {
-        codes.of(Some(refused.refusal));
-        worst = worst.or(Some(refused.refusal));
-    }
-    worst.map_or(Reply::Nothing, |refusal| Reply::Close(format!("a Produce with acks=0 was refused: {refusal}").into()))
-}
-
-fn response(
+fn respond(
     ctx: &Ctx,
     call: &Call,
     request: ProduceRequest,
     stored: Vec<Result<Produced, ProduceError>>,
-) -> ProduceResponse {
+    throttle_ms: i32,
+) -> HandlerResult {
     let mut codes = Codes::new(ctx, call);
+    if request.acks == 0 {
+        // There is no response, so an error closes the connection (T-312).
+        let mut first = None;
+        for refused in stored.iter().filter_map(|stored| stored.as_ref().err()) {
+            codes.of(Some(refused.refusal));
+            first = first.or(Some(refused.refusal));
+        }
+        let close = |refusal| Err(Close(format!("a Produce with acks=0 was refused: {refusal}")));
+        return first.map_or(Ok(Handled::Nothing), close);
+    }
     let mut stored = stored.into_iter();
     let topics = request.topic_data.into_iter().map(|topic| {
         let indexes = topic.partition_data.iter().map(|partition| partition.index);
@@ -420,7 +402,7 @@ fn response(
         let response = TopicProduceResponse::default().with_partition_responses(partitions.collect());
         response.with_name(topic.name).with_topic_id(topic.topic_id)
     });
-    ProduceResponse::default().with_responses(topics.collect())
+    call.encode(&ProduceResponse::default().with_responses(topics.collect()).with_throttle_time_ms(throttle_ms))
 }
 
 fn partition(index: i32, stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionProduceResponse {

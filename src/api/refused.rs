@@ -13,21 +13,20 @@ use kafka_protocol::messages::{
     InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse, OffsetDeleteResponse,
     ShareGroupHeartbeatResponse, SyncGroupResponse,
 };
-use kafka_protocol::protocol::Encodable;
 
-use super::service::Reply;
-use super::{Call, Ctx};
+use super::service::Handled;
+use super::{Call, Close, Ctx, HandlerResult};
 use crate::wire::Api;
 use crate::wire::share::ShareResponse;
 
 /// A response, or `None` if the request has no entry that could carry a code. `Err` closes the connection, because the
 /// request cannot be decoded or has acks=0.
-type ErrorResponse = Result<Option<Reply>, Reply>;
+type ErrorResponse = Result<Option<Handled>, Close>;
 
 type BuildResponse = fn(&Ctx, &Call, i16) -> ErrorResponse;
 
 /// Whether [`refused`] supports this API.
-pub(super) fn can_be_refused(api: Api) -> bool {
+pub fn can_be_refused(api: Api) -> bool {
     builder(api).is_some()
 }
 
@@ -36,9 +35,11 @@ pub(super) fn refused(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
     builder(call.api).map_or(Ok(None), |build| build(ctx, call, code))
 }
 
-/// Encodes a response that has only a top-level code.
-fn top_level(call: &Call, response: &impl Encodable) -> ErrorResponse {
-    Ok(Some(call.encode(response)))
+/// Builds a response that has only a top-level code.
+macro_rules! top_level {
+    ($response:expr) => {
+        |_, call, code| call.encode(&$response.with_error_code(code)).map(Some)
+    };
 }
 
 /// Returns `None` for the security APIs, disabled features and some APIs that only admin tools use.
@@ -62,50 +63,35 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::LeaveGroup => |_, call, code| groups::leave_group(call, code),
         Api::DescribeGroups => |_, call, code| groups::describe_groups(call, code),
         Api::ConsumerGroupDescribe => |_, call, code| groups::consumer_group_describe(call, code),
-        Api::ConsumerGroupHeartbeat => {
-            |_, call, code| top_level(call, &ConsumerGroupHeartbeatResponse::default().with_error_code(code))
-        }
-        Api::ShareGroupHeartbeat => {
-            |_, call, code| top_level(call, &ShareGroupHeartbeatResponse::default().with_error_code(code))
-        }
+        Api::ConsumerGroupHeartbeat => top_level!(ConsumerGroupHeartbeatResponse::default()),
+        Api::ShareGroupHeartbeat => top_level!(ShareGroupHeartbeatResponse::default()),
         Api::ShareFetch | Api::ShareAcknowledge => |_, call, error_code| {
             let response = ShareResponse { error_code, ..ShareResponse::default() };
-            Ok(Some(Reply::Response(response.write(call.api, call.version))))
+            Ok(Some(Handled::Response(response.write(call.api, call.version))))
         },
-        Api::AlterShareGroupOffsets => {
-            |_, call, code| top_level(call, &AlterShareGroupOffsetsResponse::default().with_error_code(code))
-        }
-        Api::DeleteShareGroupOffsets => {
-            |_, call, code| top_level(call, &DeleteShareGroupOffsetsResponse::default().with_error_code(code))
-        }
+        Api::AlterShareGroupOffsets => top_level!(AlterShareGroupOffsetsResponse::default()),
+        Api::DeleteShareGroupOffsets => top_level!(DeleteShareGroupOffsetsResponse::default()),
         Api::DeleteGroups => |_, call, code| groups::delete_groups(call, code),
-        Api::OffsetDelete => |_, call, code| top_level(call, &OffsetDeleteResponse::default().with_error_code(code)),
+        Api::OffsetDelete => top_level!(OffsetDeleteResponse::default()),
         Api::CreateTopics => |_, call, code| admin::create_topics(call, code),
         Api::DeleteTopics => |_, call, code| admin::delete_topics(call, code),
         Api::CreatePartitions => |_, call, code| admin::create_partitions(call, code),
         Api::AlterConfigs => |_, call, code| admin::alter_configs(call, code),
         Api::IncrementalAlterConfigs => |_, call, code| admin::incremental_alter_configs(call, code),
         Api::DescribeConfigs => |_, call, code| admin::describe_configs(call, code),
-        Api::DescribeLogDirs => |ctx, call, code| Ok(Some(admin::describe_log_dirs(ctx, call, code))),
+        Api::DescribeLogDirs => |ctx, call, code| admin::describe_log_dirs(ctx, call, code).map(Some),
         Api::DescribeTransactions => |_, call, code| admin::describe_transactions(call, code),
-        Api::SyncGroup => |_, call, code| top_level(call, &SyncGroupResponse::default().with_error_code(code)),
-        Api::Heartbeat => |_, call, code| top_level(call, &HeartbeatResponse::default().with_error_code(code)),
-        Api::ListGroups => |_, call, code| top_level(call, &ListGroupsResponse::default().with_error_code(code)),
-        Api::ApiVersions => |_, call, code| top_level(call, &ApiVersionsResponse::default().with_error_code(code)),
-        Api::InitProducerId => |_, call, code| {
-            let no_producer = InitProducerIdResponse::default().with_producer_id((-1).into()).with_producer_epoch(-1);
-            top_level(call, &no_producer.with_error_code(code))
-        },
-        Api::AddOffsetsToTxn => {
-            |_, call, code| top_level(call, &AddOffsetsToTxnResponse::default().with_error_code(code))
+        Api::SyncGroup => top_level!(SyncGroupResponse::default()),
+        Api::Heartbeat => top_level!(HeartbeatResponse::default()),
+        Api::ListGroups => top_level!(ListGroupsResponse::default()),
+        Api::ApiVersions => top_level!(ApiVersionsResponse::default()),
+        Api::InitProducerId => {
+            top_level!(InitProducerIdResponse::default().with_producer_id((-1).into()).with_producer_epoch(-1))
         }
-        Api::EndTxn => |_, call, code| top_level(call, &EndTxnResponse::default().with_error_code(code)),
-        Api::DescribeCluster => {
-            |_, call, code| top_level(call, &DescribeClusterResponse::default().with_error_code(code))
-        }
-        Api::ListTransactions => {
-            |_, call, code| top_level(call, &ListTransactionsResponse::default().with_error_code(code))
-        }
+        Api::AddOffsetsToTxn => top_level!(AddOffsetsToTxnResponse::default()),
+        Api::EndTxn => top_level!(EndTxnResponse::default()),
+        Api::DescribeCluster => top_level!(DescribeClusterResponse::default()),
+        Api::ListTransactions => top_level!(ListTransactionsResponse::default()),
         Api::SaslHandshake
         | Api::SaslAuthenticate
         | Api::DescribeAcls
@@ -137,6 +123,6 @@ fn builder(api: Api) -> Option<BuildResponse> {
 }
 
 /// Builds the response, unless no entry carries the code.
-fn unless_empty<T>(carriers: Vec<T>, response: impl FnOnce(Vec<T>) -> Reply) -> Option<Reply> {
-    if carriers.is_empty() { None } else { Some(response(carriers)) }
+fn unless_empty<T>(carriers: Vec<T>, response: impl FnOnce(Vec<T>) -> HandlerResult) -> ErrorResponse {
+    if carriers.is_empty() { Ok(None) } else { response(carriers).map(Some) }
 }

@@ -1,6 +1,6 @@
 //! Authorization of requests (S-901 to S-931, T-901 to T-922).
 //!
-//! [`table`] has a row for every API. [`admit`] checks the rights for the whole request before its handler runs. The
+//! [`table`] has a row for every API. [`denial`] checks the rights for the whole request before its handler runs. The
 //! handler checks the rights for each topic, group or transactional id before it looks up that name.
 
 mod denied;
@@ -9,8 +9,8 @@ mod table;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Close, Codes, Ctx};
+use super::service::Handled;
 use crate::engine::Refusal;
 use crate::engine::access::{CLUSTER, Operation, Permissions, ResourceType, WILDCARD};
 use crate::engine::catalog::ResourceKind;
@@ -156,15 +156,15 @@ impl Rights<'_> {
     }
 }
 
-/// Checks the rights for the request as a whole. The error is the reply that denies it.
-pub(super) fn admit(ctx: &Ctx, call: &Call) -> Result<(), Reply> {
+/// Checks the rights for the request as a whole, and returns the response if it is denied.
+pub(super) fn denial(ctx: &Ctx, call: &Call) -> Result<Option<Handled>, Close> {
     let rights = call.rights(ctx);
     if rights.are_unrestricted() {
-        return Ok(());
+        return Ok(None);
     }
-    let Some((check, response)) = table::needs(call.api).whole else { return Ok(()) };
-    let Err(refusal) = check(rights)? else { return Ok(()) };
-    Err(response(ctx, call, Codes::new(ctx, call).of(Some(refusal)))?)
+    let Some((check, response)) = table::needs(call.api).whole else { return Ok(None) };
+    let Err(refusal) = check(rights)? else { return Ok(None) };
+    response(ctx, call, Codes::new(ctx, call).of(Some(refusal))).map(Some)
 }
 
 /// Whether the principal has the rights for everything that an admitted request names.

@@ -7,17 +7,16 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Ctx, refuse};
-use super::service::Reply;
+use super::ctx::{Call, Ctx, HandlerResult, refuse};
 use crate::engine::Refusal;
 
-pub(super) fn handshake(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handshake(ctx: &Ctx, call: &Call) -> HandlerResult {
     refuse(ctx, call, Refusal::IllegalSaslState, |_: SaslHandshakeRequest, code| {
         SaslHandshakeResponse::default().with_error_code(code)
     })
 }
 
-pub(super) fn authenticate(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn authenticate(ctx: &Ctx, call: &Call) -> HandlerResult {
     refuse(ctx, call, Refusal::IllegalSaslState, |_: SaslAuthenticateRequest, code| {
         let message = StrBytes::from_static_str("This listener does not use SASL.");
         SaslAuthenticateResponse::default().with_error_code(code).with_error_message(Some(message))

@@ -16,9 +16,8 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::acls::{EntryError, check_size, explained, not_stored, split};
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::acls::{EntryError, check_size, explained, not_stored};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::auth::scram::credential_from_salted;
 use crate::engine::Refusal;
 use crate::engine::access::{Access, CredentialChange, ScramCredential, ScramMechanism};
@@ -34,11 +33,8 @@ const LENGTH: Reason =
     (Refusal::UnacceptableCredential, "The salted password must be as long as the mechanism's hash.");
 
 /// A request that names no user asks for all.
-pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DescribeUserScramCredentialsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DescribeUserScramCredentialsRequest = call.decode()?;
     let access = if ctx.config.is_secured() { ctx.broker.access() } else { Arc::default() };
     let mut users: Vec<StrBytes> = request.users.into_iter().flatten().map(|user| user.name).collect();
     if users.is_empty() {
@@ -51,7 +47,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
     }
     let mut codes = Codes::new(ctx, call);
     let results = results.into_iter().map(|(user, result)| {
-        let (credentials, code, message) = split(result, &mut codes);
+        let (credentials, code, message) = codes.split(result);
         DescribeUserScramCredentialsResult::default()
             .with_user(user)
             .with_error_code(code)
@@ -63,11 +59,8 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
 
 /// Follows A-372, except that one request may change both mechanisms of a user. A password can then be replaced
 /// atomically, so the old and the new one never both work.
-pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AlterUserScramCredentialsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AlterUserScramCredentialsRequest = call.decode()?;
     let (mut changes, mut results) = (Vec::new(), BTreeMap::new());
     for (user, user_changes) in changes_by_user(ctx, &request) {
         results.insert(user.clone(), user_changes.map(|user_changes| changes.extend(user_changes)));
@@ -85,7 +78,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     }
     let mut codes = Codes::new(ctx, call);
     let results = results.into_iter().map(|(user, result)| {
-        let ((), code, message) = split(result, &mut codes);
+        let ((), code, message) = codes.split(result);
         AlterUserScramCredentialsResult::default().with_user(user).with_error_code(code).with_error_message(message)
     });
     call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect()))

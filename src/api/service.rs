@@ -1,10 +1,10 @@
-//! The interface between `net` and the handlers, which turn one request into one reply.
+//! The interface between `net` and the handlers, which turn each request into a response, or into none.
 
 use super::presence::Presence;
 use super::throttle::Mute;
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
-use crate::runtime::reading::Transfer;
+use crate::runtime::log_reads::Transfer;
 use crate::runtime::share_groups::SessionsGuard;
 use crate::wire::Api;
 use crate::wire::fetch_response::Payload;
@@ -59,9 +59,9 @@ impl Peer {
     }
 }
 
-/// The result of handling a request.
+/// What `net` does about a request that has been handled.
 #[derive(Debug)]
-pub enum Reply {
+pub enum Handled {
     /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
     Response(Vec<Bytes>),
     /// A Fetch response with some records still in their segment files.
@@ -73,7 +73,7 @@ pub enum Reply {
     Close(Cow<'static, str>),
 }
 
-impl From<Vec<Piece>> for Reply {
+impl From<Vec<Piece>> for Handled {
     fn from(pieces: Vec<Piece>) -> Self {
         let in_memory: Option<Vec<Bytes>> = pieces.iter().map(|piece| piece.in_memory().cloned()).collect();
         in_memory.map_or(Self::WithFiles(pieces), Self::Response)
@@ -111,15 +111,15 @@ impl Payload for Piece {
 }
 
 /// A running handler. It is dropped when the client disconnects, so it must be cancel-safe.
-pub type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
+pub type HandlerFuture = Pin<Box<dyn Future<Output = Handled> + Send>>;
 
 pub trait Service: Send + Sync + 'static {
     /// Starts a request. The futures of a connection are first polled at once and in request order, so messages that
     /// they send to an owner before their first wait arrive in that order (V-133).
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
 
     /// Refuses an oversized Produce request whose records [`crate::wire::skim`] has discarded.
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
 
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {

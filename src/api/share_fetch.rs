@@ -4,8 +4,8 @@ mod take;
 
 use std::collections::BTreeMap;
 
-use super::ctx::{Call, Codes, Ctx, undecodable};
-use super::service::Reply;
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
+use super::service::Handled;
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use crate::engine::access::Operation;
@@ -26,21 +26,17 @@ struct PartitionResult {
     taken: Taken,
 }
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request = match decode(call) {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request = decode(call)?;
     let response = serve(ctx, call, request).await.unwrap_or_else(|refusal| {
         // These requests go to the partition's leader, so clients expect no error of a coordinator.
         let refusal = if refusal == Refusal::NotCoordinator { Refusal::ShareSessionNotFound } else { refusal };
         ShareResponse { error_code: Codes::new(ctx, call).of(Some(refusal)), ..ShareResponse::default() }
     });
-    Reply::Response(response.write(call.api, call.version))
+    Ok(Handled::Response(response.write(call.api, call.version)))
 }
 
-/// The error is a reply that closes the connection.
-pub(super) fn decode(call: &Call) -> Result<ShareRequest, Reply> {
+pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
     ShareRequest::read(call.api, call.version, &call.body).map_err(undecodable)
 }
 

@@ -11,20 +11,16 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::describe_groups::distinct;
-use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::consumer::{HeartbeatReply, TopicParts};
 use crate::engine::group::share::{ASSIGNOR, ShareHeartbeat, ShareMember};
 use crate::engine::{GroupId, Refusal, TopicName};
 
-pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ShareGroupHeartbeatRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ShareGroupHeartbeatRequest = call.decode()?;
     let names = request.subscribed_topic_names.as_ref();
     let heartbeat = ShareHeartbeat {
         member: convert::member(&request.member_id),
@@ -54,11 +50,8 @@ fn answered(HeartbeatReply { member, epoch, interval_ms, assignment }: Heartbeat
         .with_assignment(topics.map(|topics| Assignment::default().with_topic_partitions(topics)))
 }
 
-pub(super) async fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    let request: ShareGroupDescribeRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: ShareGroupDescribeRequest = call.decode()?;
     let (mut codes, mut groups) = (Codes::new(ctx, call), Vec::new());
     for id in distinct(&request.group_ids) {
         let group = match describe_one(ctx, call, &id).await {

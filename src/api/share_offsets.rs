@@ -14,8 +14,8 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::service::Handled;
 use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{Catalog, Topic};
@@ -28,15 +28,12 @@ use crate::wire::share::{GroupStarts, StartOffset, write_start_offsets};
 const MAX_LISTED: usize = 100_000;
 
 /// Version 1 changed only the response, and the codec lacks it.
-pub(super) fn decode_describe(call: &Call) -> Result<DescribeShareGroupOffsetsRequest, Reply> {
+pub(super) fn decode_describe(call: &Call) -> Result<DescribeShareGroupOffsetsRequest, Close> {
     call.decode_as(0)
 }
 
-pub(super) async fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    let request = match decode_describe(call) {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request = decode_describe(call)?;
     let (mut codes, mut seen, mut groups) = (Codes::new(ctx, call), BTreeSet::new(), Vec::new());
     let listed = request.groups.iter().flat_map(|group| group.topics.iter().flatten());
     let is_too_long = listed.map(|topic| topic.partitions.len()).sum::<usize>() > MAX_LISTED;
@@ -50,7 +47,7 @@ pub(super) async fn describe(ctx: &Ctx, call: &Call) -> Reply {
         };
         groups.push(GroupStarts { group: group.group_id.to_string(), error_code: codes.of(refusal), topics });
     }
-    Reply::Response(write_start_offsets(call.version, groups))
+    Ok(Handled::Response(write_start_offsets(call.version, groups)))
 }
 
 async fn describe_group(
@@ -105,11 +102,8 @@ async fn lag(ctx: &Ctx, part: PartitionId, ShareProgress { start, done }: ShareP
     Ok(bounds.high_watermark.saturating_sub(start.max(bounds.log_start)).saturating_sub(done).max(0))
 }
 
-pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
-    let request: AlterShareGroupOffsetsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: AlterShareGroupOffsetsRequest = call.decode()?;
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
     let (mut starts, mut responses) = (Vec::new(), Vec::new());
     for requested in request.topics {
@@ -130,11 +124,8 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     })
 }
 
-pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
-    let request: DeleteShareGroupOffsetsRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: DeleteShareGroupOffsetsRequest = call.decode()?;
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
     let (mut topics, mut responses) = (BTreeMap::new(), Vec::new());
     for requested in request.topics {

@@ -3,19 +3,15 @@
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::{SyncReply, SyncRequest};
 use crate::engine::{GroupId, Refusal};
 
 /// The first version that must carry the protocol type and name.
 const NAMES_PROTOCOL: i16 = 5;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: SyncGroupRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: SyncGroupRequest = call.decode()?;
     let synced = if is_complete(&request, call.version) {
         let group = GroupId::from(request.group_id.as_str());
         ctx.broker.sync(group, sync(&request)).await.unwrap_or_else(SyncReply::refused)

@@ -10,7 +10,7 @@ use super::rights::{Rights, Verdict};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::{Refusal, TopicId, TopicKey, TopicName};
-use crate::wire::guard::earlier::spelled_id;
+use crate::wire::guard::earlier::name_to_id;
 
 /// A topic as a request names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,13 +29,10 @@ impl<'a> Named<'a> {
         }
     }
 
-    /// Reads the name of a request for offsets, where `wire::guard::earlier` has put the id if the version has one.
-    pub(super) fn spelled(call: &Call, name: &'a str) -> Self {
-        if call.api.names_topics_by_id(call.version) {
-            Self::ById(TopicId(spelled_id(name).into_bytes()))
-        } else {
-            Self::ByName(name)
-        }
+    /// Reads the name field of an OffsetCommit, OffsetFetch or TxnOffsetCommit. The codec lacks their versions with topic
+    /// ids, so `wire::guard::earlier` decodes those as the version before, with each id as hex digits in the name field.
+    pub(super) fn of_offsets(call: &Call, name: &'a str) -> Self {
+        if call.api.names_topics_by_id(call.version) { Self::ById(name_to_id(name)) } else { Self::ByName(name) }
     }
 
     pub(super) fn to_key(self) -> TopicKey {
@@ -91,9 +88,10 @@ impl<'a> Named<'a> {
     }
 }
 
-/// Returns the name and the id that a response has for such a spelled name. The one that its version lacks is empty.
+/// Returns the name and the id for a response, given a name field that [`Named::of_offsets`] reads. The one that the
+/// version lacks is empty.
 pub(super) fn echoed(call: &Call, name: WireName) -> (WireName, Uuid) {
-    match Named::spelled(call, &name) {
+    match Named::of_offsets(call, &name) {
         Named::ByName(_) => (name, Uuid::nil()),
         Named::ById(id) => (WireName::default(), Uuid::from_bytes(id.0)),
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::service::{Incoming, Peer, Reply, ReplyFuture};
+use super::service::{Handled, HandlerFuture, Incoming, Peer};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal};
 
@@ -14,10 +14,10 @@ pub trait Traces: Send + Sync + 'static {
 /// The trace of one request. It ends on drop, without a response if the client has disconnected.
 pub trait Trace: Send + Sync {
     /// Wraps the handler's future so that its log lines belong to the trace.
-    fn follow(&self, work: ReplyFuture) -> ReplyFuture;
+    fn follow(&self, work: HandlerFuture) -> HandlerFuture;
     /// Records a fact about the request. This must not block.
     fn record(&self, fact: TraceFact<'_>);
-    fn responded(&self, reply: &Reply);
+    fn responded(&self, handled: &Handled);
 }
 
 /// A fact that a handler has learned about its request.

@@ -8,56 +8,54 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use super::commit_entries::{CommitEntries, CommitEntry};
 use super::convert;
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::service::Handled;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
-use crate::engine::access::Operation;
 use crate::engine::txn::ConsumerOffset;
-use crate::engine::{GroupId, PartitionId, Refusal, TopicId, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
 use crate::runtime::messages::StageOffsets;
-use crate::wire::guard::earlier::spelled_id;
+use crate::wire::guard::earlier::name_to_id;
 use crate::wire::staged_offsets::write_staged_offsets;
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: TxnOffsetCommitRequest = match call.decode() {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: TxnOffsetCommitRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
     call.trace_partitions(
-        named(&request.topics).map(|one| (Named::spelled(call, one.topic).name(&catalog), one.index)),
+        named(&request.topics).map(|one| (Named::of_offsets(call, one.topic).name(&catalog), one.index)),
     );
-    let find = |name| Named::spelled(call, name).find(&catalog, call.rights(ctx), Operation::Read);
-    let mut entries = CommitEntries::of(named(&request.topics), ctx.config.groups.offset_metadata_max_bytes, find);
+    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
     let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
     };
-    let (mut codes, mut verdicts) = (Codes::new(ctx, call), entries.verdicts(verdict));
-    let results = request.topics.into_iter().map(|topic| {
-        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-        let result = |(index, verdict)| {
-            PartitionResult::default().with_partition_index(index).with_error_code(codes.of(verdict))
-        };
-        let partitions = indexes.zip(verdicts.by_ref()).map(result).collect();
-        TopicResult::default().with_name(topic.name).with_partitions(partitions)
-    });
-    respond(call, results.collect())
+    let mut codes = Codes::new(ctx, call);
+    respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
 
-/// The codec lacks the version with topic ids.
-pub(super) fn respond(call: &Call, topics: Vec<TopicResult>) -> Reply {
+/// `codes` has the error code of each partition, in request order.
+pub(super) fn respond(
+    call: &Call,
+    topics: Vec<TxnOffsetCommitRequestTopic>,
+    codes: &mut dyn Iterator<Item = i16>,
+) -> HandlerResult {
+    let result = |(index, code)| PartitionResult::default().with_partition_index(index).with_error_code(code);
+    let results = topics.into_iter().map(|topic| {
+        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+        let partitions = indexes.zip(&mut *codes).map(result).collect();
+        TopicResult::default().with_name(topic.name).with_partitions(partitions)
+    });
     if !call.api.names_topics_by_id(call.version) {
-        return call.encode(&TxnOffsetCommitResponse::default().with_topics(topics));
+        return call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()));
     }
+    // The codec lacks the version with topic ids.
     let codes =
         |topic: &TopicResult| topic.partitions.iter().map(|one| (one.partition_index, one.error_code)).collect();
-    let by_id = topics.iter().map(|topic| (TopicId(spelled_id(&topic.name).into_bytes()), codes(topic)));
-    Reply::Response(write_staged_offsets(by_id.collect()))
+    let by_id = results.map(|topic| (name_to_id(&topic.name), codes(&topic)));
+    Ok(Handled::Response(write_staged_offsets(by_id.collect())))
 }
 
 fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {

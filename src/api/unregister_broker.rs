@@ -3,15 +3,11 @@
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: UnregisterBrokerRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: UnregisterBrokerRequest = call.decode()?;
     let (refusal, message) = if request.broker_id.0 == ctx.broker.identity().node_id {
         (Refusal::InvalidRequest, "This is the only broker of the cluster.".to_owned())
     } else {

@@ -5,19 +5,15 @@ use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::features::{Feature, features};
-use super::service::Reply;
 use crate::engine::Refusal;
 
 /// The first version with a single result for all features.
 const SINGLE_RESULT_SINCE: i16 = 2;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: UpdateFeaturesRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: UpdateFeaturesRequest = call.decode()?;
     let updates = request.feature_updates;
     let mut response = UpdateFeaturesResponse::default();
     if let Some(message) = updates.iter().find_map(|update| check(&features(&ctx.config), update).err()) {

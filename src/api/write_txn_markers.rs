@@ -9,12 +9,11 @@ use kafka_protocol::messages::write_txn_markers_response::{
 use kafka_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
 use super::convert::producer;
-use super::ctx::{Call, Codes, Ctx};
-use super::join::join_all;
-use super::service::Reply;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::catalog::Catalog;
 use crate::engine::partition::{AdminMarker, TxnProtocol};
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::runtime::futures::join_all;
 
 /// The maximum number of distinct markers in one request. Admin tools send one at a time.
 const MAX_MARKERS: usize = 10_000;
@@ -26,11 +25,8 @@ type Kind = (Producer, Outcome, i32);
 type Written = BTreeMap<(Kind, PartitionId), Result<(), Refusal>>;
 
 /// Writes the distinct markers concurrently, and responds when each is on disk or refused.
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: WriteTxnMarkersRequest = match call.decode() {
-        Ok(request) => request,
-        Err(close) => return close,
-    };
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: WriteTxnMarkersRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
     let mut requested: BTreeMap<Kind, BTreeSet<PartitionId>> = BTreeMap::new();
     for marker in &request.markers {

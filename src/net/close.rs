@@ -41,7 +41,7 @@ pub enum CloseReason {
         client: String,
         why: Malformed,
     },
-    /// A handler returned [`crate::api::service::Reply::Close`], or the rest of a response cannot be read from its
+    /// A handler returned [`crate::api::service::Handled::Close`], or the rest of a response cannot be read from its
     /// file.
     #[error("{0}")]
     Refused(Cow<'static, str>),

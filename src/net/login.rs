@@ -11,7 +11,7 @@ use super::close::{CloseReason, ConnectionDenial};
 use super::listener::Network;
 use super::requests;
 use super::session::SaslSession;
-use crate::api::service::{Peer, Reply};
+use crate::api::service::{Handled, Peer};
 use crate::engine::access::Principal;
 use crate::wire::frame::{self, FrameError, FrameKind};
 use crate::wire::{Api, header};
@@ -70,8 +70,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let (correlation_id, since) = (request.correlation_id, Instant::now());
         self.net.observer.started(api, length);
         let (body, denial) = if api == Api::ApiVersions {
-            let reply = self.net.service.call(self.peer, request).await;
-            (self.versions(reply)?, None)
+            let handled = self.net.service.call(self.peer, request).await;
+            (self.versions(handled)?, None)
         } else {
             session.respond(request).await?
         };
@@ -81,13 +81,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         denial.map_or(sent, |denial| Err(denial.into()))
     }
 
-    fn versions(&mut self, reply: Reply) -> Result<Bytes, CloseReason> {
-        let body = match reply {
-            Reply::Response(pieces) => pieces.concat(),
-            Reply::WithFiles(_) | Reply::Nothing => {
+    fn versions(&mut self, handled: Handled) -> Result<Bytes, CloseReason> {
+        let body = match handled {
+            Handled::Response(pieces) => pieces.concat(),
+            Handled::WithFiles(_) | Handled::Nothing => {
                 return Err(CloseReason::Refused("ApiVersions got no response".into()));
             }
-            Reply::Close(why) => return Err(CloseReason::Refused(why)),
+            Handled::Close(why) => return Err(CloseReason::Refused(why)),
         };
         // The error code comes first in every version.
         if body.starts_with(&[0, 0]) {

@@ -8,8 +8,9 @@ use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::Network;
 use super::requests::{FrameAction, ReadyRequest};
-use crate::api::presence::{Hangup, Presence, noting_wait};
-use crate::api::service::{Peer, Piece, Reply, ReplyFuture};
+use crate::api::presence::{Hangup, Presence};
+use crate::api::service::{Handled, HandlerFuture, Peer, Piece};
+use crate::runtime::futures::noting_wait;
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
 use bytes::Buf;
@@ -75,16 +76,16 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
     let (api, version, correlation_id, state, decoded) = match ready.action {
         FrameAction::Dispatch { request, decoded, is_long } => {
             let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
-            let reply = if is_long {
+            let handler = if is_long {
                 net.log.long_request(peer, ready.frame_bytes, net.limits.frame.max_bytes);
                 net.service.refuse_long(peer, request)
             } else {
                 net.service.call(peer, request)
             };
-            (api, version, correlation_id, RequestState::Running(reply), Some(decoded))
+            (api, version, correlation_id, RequestState::Running(handler), Some(decoded))
         }
         FrameAction::Respond { api, version, correlation_id, body } => {
-            (api, version, correlation_id, RequestState::Done(Reply::Response(vec![body])), None)
+            (api, version, correlation_id, RequestState::Done(Handled::Response(vec![body])), None)
         }
     };
     net.observer.started(api, ready.frame_bytes);
@@ -104,8 +105,8 @@ struct RequestSlot {
 }
 
 enum RequestState {
-    Running(ReplyFuture),
-    Done(Reply),
+    Running(HandlerFuture),
+    Done(Handled),
 }
 
 /// The requests that have started and whose responses are not written yet, oldest first.
@@ -115,7 +116,7 @@ struct InFlightRequests(VecDeque<(RequestSlot, RequestState)>);
 impl InFlightRequests {
     /// Polls every request, and returns the completed ones at the front as soon as the oldest completes. Requests are
     /// first polled here, so they start in order.
-    async fn next_completed(&mut self) -> Vec<(RequestSlot, Reply)> {
+    async fn next_completed(&mut self) -> Vec<(RequestSlot, Handled)> {
         poll_fn(|context| {
             for (slot, state) in &mut self.0 {
                 state.poll(context);
@@ -129,12 +130,12 @@ impl InFlightRequests {
         .await
     }
 
-    fn take_done(&mut self) -> Vec<(RequestSlot, Reply)> {
+    fn take_done(&mut self) -> Vec<(RequestSlot, Handled)> {
         let mut done = Vec::new();
         while let Some((_, RequestState::Done(_))) = self.0.front()
-            && let Some((slot, RequestState::Done(reply))) = self.0.pop_front()
+            && let Some((slot, RequestState::Done(handled))) = self.0.pop_front()
         {
-            done.push((slot, reply));
+            done.push((slot, handled));
         }
         done
     }
@@ -142,30 +143,30 @@ impl InFlightRequests {
 
 impl RequestState {
     fn poll(&mut self, context: &mut Context<'_>) {
-        if let Self::Running(reply) = self
-            && let Poll::Ready(reply) = reply.as_mut().poll(context)
+        if let Self::Running(handler) = self
+            && let Poll::Ready(handled) = handler.as_mut().poll(context)
         {
-            *self = Self::Done(reply);
+            *self = Self::Done(handled);
         }
     }
 }
 
-/// Writes responses with as few system calls as possible, up to the first reply that closes the connection.
+/// Writes responses with as few system calls as possible, up to the first request that closes the connection.
 async fn send<W: AsyncWrite + Unpin>(
     writer: &mut ResponseWriter<W>,
-    done: Vec<(RequestSlot, Reply)>,
+    done: Vec<(RequestSlot, Handled)>,
     net: &Network,
     activity: &Activity,
 ) -> Result<(), CloseReason> {
     let mut pieces = VecDeque::new();
     let mut end = None;
     let mut slots = Vec::with_capacity(done.len());
-    for (slot, reply) in done {
-        let bytes = match reply {
-            Reply::Response(body) => push_response(&mut pieces, &slot, body),
-            Reply::WithFiles(body) => push_response(&mut pieces, &slot, body),
-            Reply::Nothing => Ok(0),
-            Reply::Close(reason) => Err(CloseReason::Refused(reason)),
+    for (slot, handled) in done {
+        let bytes = match handled {
+            Handled::Response(body) => push_response(&mut pieces, &slot, body),
+            Handled::WithFiles(body) => push_response(&mut pieces, &slot, body),
+            Handled::Nothing => Ok(0),
+            Handled::Close(reason) => Err(CloseReason::Refused(reason)),
         };
         match bytes {
             Ok(bytes) => net.observer.responded(slot.api, slot.since.elapsed(), bytes),

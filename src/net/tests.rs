@@ -1,5 +1,5 @@
 use super::{CloseReason, NetLimits, Network, NoopObserver, Observer, Security, serve};
-use crate::api::service::{Incoming, Peer, Reply, ReplyFuture, Service};
+use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use crate::config::{Config, ListenerName, Net};
 use crate::engine::access::Principal;
 use crate::wire::Api;
@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 /// A service whose replies the test supplies. It reports when each request starts and when it is dropped.
 struct Scripted {
     events: mpsc::UnboundedSender<Event>,
-    waiting: Mutex<BTreeMap<i32, oneshot::Sender<Reply>>>,
+    waiting: Mutex<BTreeMap<i32, oneshot::Sender<Handled>>>,
     /// The client of the last request.
     peer: Mutex<Option<Arc<Peer>>>,
 }
@@ -43,7 +43,7 @@ impl Drop for Watched {
 }
 
 impl Service for Scripted {
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         *self.peer.lock() = Some(Arc::clone(peer));
         let id = request.correlation_id;
         let (reply, replied) = oneshot::channel();
@@ -53,15 +53,15 @@ impl Service for Scripted {
             drop(events.send(Event::Started(id)));
             let mut watched = Watched { id, replied: false, events };
             let body = request.body;
-            let reply = replied.await.unwrap_or(Reply::Close("the test gave no reply".into()));
+            let reply = replied.await.unwrap_or(Handled::Close("the test gave no reply".into()));
             watched.replied = true;
             drop(body);
             reply
         })
     }
 
-    fn refuse_long(&self, _peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
-        Box::pin(async move { Reply::Response(vec![request.body]) })
+    fn refuse_long(&self, _peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        Box::pin(async move { Handled::Response(vec![request.body]) })
     }
 }
 
@@ -116,13 +116,13 @@ impl Broker {
         assert_eq!(self.events.try_recv().ok(), None);
     }
 
-    fn reply(&self, id: i32, reply: Reply) {
+    fn reply(&self, id: i32, reply: Handled) {
         let waiting = self.script.waiting.lock().remove(&id);
         assert!(waiting.expect("a request that waits").send(reply).is_ok(), "request {id} was dropped");
     }
 
     fn respond(&self, id: i32) {
-        self.reply(id, Reply::Response(vec![Bytes::from(format!("response {id}"))]));
+        self.reply(id, Handled::Response(vec![Bytes::from(format!("response {id}"))]));
     }
 
     async fn stopped(self) {
@@ -334,8 +334,8 @@ async fn acks_0_gets_no_response() {
     let all: Vec<u8> = (1..=4).flat_map(|id| produce(id, 10)).collect();
     client.write_all(&all).await.unwrap();
     broker.expect_started(1..=4).await;
-    broker.reply(1, Reply::Nothing);
-    broker.reply(3, Reply::Close("NOT_LEADER_OR_FOLLOWER for a Produce with acks = 0".into()));
+    broker.reply(1, Handled::Nothing);
+    broker.reply(3, Handled::Close("NOT_LEADER_OR_FOLLOWER for a Produce with acks = 0".into()));
     broker.respond(4);
     broker.respond(2);
     expect_responses(&mut client, [2]).await;
@@ -389,7 +389,7 @@ async fn responses_in_pieces_arrive_intact() {
     broker.expect_started([1]).await;
     let pieces: Vec<Bytes> = (0..200_u8).map(|n| Bytes::from(vec![b'a' + n % 26; usize::from(n) * 400])).collect();
     let whole = pieces.concat();
-    broker.reply(1, Reply::Response(pieces));
+    broker.reply(1, Handled::Response(pieces));
     let (id, body) = read_response(&mut client).await.unwrap();
     assert_eq!((id, body.len()), (1, whole.len()));
     assert!(body.as_bytes() == whole, "the pieces are in order");
@@ -453,11 +453,11 @@ mod in_paused_time {
     struct Never;
 
     impl Service for Never {
-        fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> ReplyFuture {
+        fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> HandlerFuture {
             Box::pin(std::future::pending())
         }
 
-        fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+        fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
             self.call(peer, request)
         }
     }

@@ -13,7 +13,7 @@ use crate::engine::access::{
     Access, AccessError, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, SaltSecret,
 };
 use crate::engine::quota::QuotaChange;
-use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, Reply};
 
 #[derive(Debug, Clone)]
@@ -62,15 +62,13 @@ impl Broker {
 
     /// Creates ACLs in one commit, and returns a result for each. An ACL that already exists is not an error.
     pub async fn create_acls(&self, by: &Principal, acls: Vec<Acl>) -> Result<Vec<Result<(), AccessError>>, Refusal> {
-        let reply = self.change_access(by, AccessChange::CreateAcls(acls)).await?;
-        if let Reply::AclsCreated(results) = reply { Ok(results) } else { Err(unexpected_reply()) }
+        expect_reply!(Reply::AclsCreated, self.change_access(by, AccessChange::CreateAcls(acls)).await?)
     }
 
     /// Deletes ACLs in one commit, and returns those that each filter matched. Too many broad filters are a
     /// `PolicyViolation`.
     pub async fn delete_acls(&self, by: &Principal, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
-        let reply = self.change_access(by, AccessChange::DeleteAcls(filters)).await?;
-        if let Reply::AclsDeleted(matched) = reply { Ok(matched) } else { Err(unexpected_reply()) }
+        expect_reply!(Reply::AclsDeleted, self.change_access(by, AccessChange::DeleteAcls(filters)).await?)
     }
 
     /// Sets and deletes credentials in one commit. The changes of one user succeed or fail together.
@@ -79,8 +77,10 @@ impl Broker {
         by: &Principal,
         changes: Vec<CredentialChange>,
     ) -> Result<AlteredUsers, Refusal> {
-        let reply = self.change_access(by, AccessChange::AlterCredentials(changes, new_secret())).await?;
-        if let Reply::UsersAltered(results) = reply { Ok(results) } else { Err(unexpected_reply()) }
+        expect_reply!(
+            Reply::UsersAltered,
+            self.change_access(by, AccessChange::AlterCredentials(changes, new_secret())).await?
+        )
     }
 
     /// Admin clients do not expect a coordinator's error from these requests.

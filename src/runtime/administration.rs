@@ -10,7 +10,7 @@ use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset,
 use crate::engine::group::{GroupDescription, GroupListing};
 use crate::engine::partition::{AdminMarker, ProducerState};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
-use crate::runtime::broker::{Broker, await_reply, new_topic_id, unexpected_reply};
+use crate::runtime::broker::{Broker, await_reply, expect_reply, new_topic_id, unexpected_reply};
 use crate::runtime::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
 use crate::runtime::messages::{
     Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
@@ -31,10 +31,7 @@ impl Broker {
                 .collect());
         }
         let with_ids = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
-        let Reply::Created(created) = self.request(Command::CreateTopics(with_ids)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(created)
+        expect_reply!(Reply::Created, self.request(Command::CreateTopics(with_ids)).await?)
     }
 
     /// DeleteTopics, with a result for each key.
@@ -42,10 +39,7 @@ impl Broker {
         &self,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        let Reply::Deleted(deleted) = self.request(Command::DeleteTopics(keys)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(deleted)
+        expect_reply!(Reply::Deleted, self.request(Command::DeleteTopics(keys)).await?)
     }
 
     /// CreatePartitions, with a result for each name in order of first appearance.
@@ -57,10 +51,7 @@ impl Broker {
         if self.is_disk_low() && !validate_only {
             return Err(Refusal::KafkaStorageError);
         }
-        let Reply::Grown(grown) = self.request(Command::GrowTopics { specs, validate_only }).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(grown)
+        expect_reply!(Reply::Grown, self.request(Command::GrowTopics { specs, validate_only }).await?)
     }
 
     /// AlterConfigs and IncrementalAlterConfigs, with a result for each resource in request order. This is allowed when
@@ -70,10 +61,7 @@ impl Broker {
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), CatalogError>>, Refusal> {
-        let Reply::Changed(changed) = self.request(Command::ChangeConfigs { resources, validate_only }).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(changed)
+        expect_reply!(Reply::Changed, self.request(Command::ChangeConfigs { resources, validate_only }).await?)
     }
 
     /// Refuses DeleteRecords on a topic whose only cleanup policy is compaction (T-540).
@@ -92,20 +80,14 @@ impl Broker {
     pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
         let waiting = self.router().pending_replies.register();
         self.router().deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
-        let Reply::LogStart(log_start) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(log_start)
+        expect_reply!(Reply::LogStart, await_reply(waiting, Refusal::NotLeaderOrFollower).await?)
     }
 
     /// DescribeProducers. Fails with `UnknownTopicOrPartition` or `KafkaStorageError`.
     pub async fn describe_producers(&self, part: PartitionId) -> Result<Vec<ProducerState>, Refusal> {
         let waiting = self.router().pending_replies.register();
         self.router().deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
-        let Reply::Producers(producers) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(producers)
+        expect_reply!(Reply::Producers, await_reply(waiting, Refusal::NotLeaderOrFollower).await?)
     }
 }
 
@@ -117,26 +99,17 @@ impl Broker {
         &self,
         ids: Vec<GroupId>,
     ) -> Result<Vec<(GroupId, Option<GroupDescription>)>, Refusal> {
-        let Reply::Groups(groups) = self.request(Command::Query(StateQuery::Groups(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
+        expect_reply!(Reply::Groups, self.query(StateQuery::Groups(ids)).await?)
     }
 
     /// ListGroups, unfiltered.
     pub async fn list_groups(&self) -> Result<Vec<(GroupId, GroupListing)>, Refusal> {
-        let Reply::GroupList(groups) = self.request(Command::Query(StateQuery::AllGroups)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
+        expect_reply!(Reply::GroupList, self.query(StateQuery::AllGroups).await?)
     }
 
     /// Returns the members and offsets of these groups. Unknown groups are skipped.
     pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
-        let Reply::Progress(groups) = self.request(Command::Query(StateQuery::Progress(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
+        expect_reply!(Reply::Progress, self.query(StateQuery::Progress(ids)).await?)
     }
 
     /// Atomically replaces offsets of a group without members. `CoordinatorState::reset_offsets` lists the refusals.
@@ -146,10 +119,7 @@ impl Broker {
 
     /// DeleteGroups, with a result for each group in request order.
     pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Reply::Each(deleted) = self.request(Command::DeleteGroups(ids)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(deleted)
+        expect_reply!(Reply::Each, self.request(Command::DeleteGroups(ids)).await?)
     }
 
     /// OffsetDelete (G-466), with a result for each partition in request order.
@@ -158,19 +128,14 @@ impl Broker {
         group: GroupId,
         parts: Vec<PartitionId>,
     ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Reply::Each(deleted) = self.request(Command::DeleteOffsets(group, parts)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(deleted)
+        expect_reply!(Reply::Each, self.request(Command::DeleteOffsets(group, parts)).await?)
     }
 
     /// Returns all visible committed offsets. They are read in pages, so that no commit waits for the whole scan.
     pub async fn visible_offsets(&self) -> Result<BTreeMap<OffsetKey, VisibleOffset>, Refusal> {
         let (mut all, mut from) = (BTreeMap::new(), None);
         loop {
-            let Reply::VisibleOffsets(page) = self.request(Command::Query(StateQuery::Offsets(from))).await? else {
-                return Err(unexpected_reply());
-            };
+            let page = expect_reply!(Reply::VisibleOffsets, self.query(StateQuery::Offsets(from)).await?)?;
             let (full, before) = (page.len() >= OFFSETS_PER_QUERY, all.len());
             from = page.iter().map(|(key, _)| key).max().cloned();
             all.extend(page);
@@ -184,9 +149,7 @@ impl Broker {
     pub async fn group_topics(&self) -> Result<BTreeMap<GroupId, GroupTopics>, Refusal> {
         let (mut all, mut from) = (BTreeMap::new(), None);
         loop {
-            let Reply::Reads(page) = self.request(Command::Query(StateQuery::Reads(from))).await? else {
-                return Err(unexpected_reply());
-            };
+            let page = expect_reply!(Reply::Reads, self.query(StateQuery::Reads(from)).await?)?;
             let (full, before) = (page.len() >= GROUPS_PER_QUERY, all.len());
             from = page.iter().map(|(group, _)| group).max().cloned();
             all.extend(page);
@@ -205,30 +168,22 @@ impl Broker {
         &self,
         ids: Vec<TransactionalId>,
     ) -> Result<Vec<Result<TxnDescription, (TransactionalId, Refusal)>>, Refusal> {
-        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Txns(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(txns)
+        expect_reply!(Reply::Txns, self.query(StateQuery::Txns(ids)).await?)
     }
 
     /// ListTransactions, unfiltered.
     pub async fn list_txns(&self) -> Result<Vec<TxnDescription>, Refusal> {
-        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::AllTxns)).await? else {
-            return Err(unexpected_reply());
-        };
+        let txns = expect_reply!(Reply::Txns, self.query(StateQuery::AllTxns).await?)?;
         Ok(txns.into_iter().flatten().collect())
     }
 
     pub async fn gauges(&self) -> Result<CoordinatorGauges, Refusal> {
-        let Reply::Gauges(gauges) = self.request(Command::Query(StateQuery::Gauges)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(*gauges)
+        Ok(*expect_reply!(Reply::Gauges, self.query(StateQuery::Gauges).await?)?)
     }
 
     /// Returns the number of matching transactions, and as many of them as the filter allows.
     pub async fn find_txns(&self, find: TxnFilter) -> Result<(usize, Vec<TxnDescription>), Refusal> {
-        let Reply::FoundTxns(total, found) = self.request(Command::Query(StateQuery::Find(find))).await? else {
+        let Reply::FoundTxns(total, found) = self.query(StateQuery::Find(find)).await? else {
             return Err(unexpected_reply());
         };
         Ok((total, found))
@@ -236,9 +191,7 @@ impl Broker {
 
     /// Describes the transactional ids that own these producer ids. Unknown producer ids are skipped.
     pub async fn describe_owners(&self, producers: Vec<i64>) -> Result<Vec<TxnDescription>, Refusal> {
-        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Owners(producers))).await? else {
-            return Err(unexpected_reply());
-        };
+        let txns = expect_reply!(Reply::Txns, self.query(StateQuery::Owners(producers)).await?)?;
         Ok(txns.into_iter().flatten().collect())
     }
 

@@ -1,17 +1,16 @@
 //! The runtime's interface to the layers above. A method sends a message to an owner and waits for the reply.
 
+mod produce;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
 use crate::clock::Clock;
 use crate::config::Memory;
 use crate::engine::access::Policy;
-use crate::engine::batch::Header;
-use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
 use crate::engine::client_metrics::Reports;
 use crate::engine::coordinator::clients::TxnClient;
@@ -20,31 +19,29 @@ use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, Leavi
 use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::Addition;
 use crate::engine::{
-    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId,
+    GroupId, MemberClaim, MemberId, Outcome, PartitionId, Producer, Refusal, TopicId, TransactionalId,
 };
-use crate::metrics::{Metrics, Verified};
+use crate::metrics::Metrics;
 use crate::runtime::aborts::Aborts;
 use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
-use crate::runtime::events::sequence_error;
 use crate::runtime::faults::Faults;
 use crate::runtime::fencing::ConnectedClients;
 use crate::runtime::fetch_sessions::FetchSessions;
-use crate::runtime::messages::{
-    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
-};
+use crate::runtime::log_reads::Reads;
+use crate::runtime::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
 use crate::runtime::quotas::Throttling;
-use crate::runtime::reading::Reads;
 use crate::runtime::router::{PendingReply, Router};
-use crate::store::space::SpaceLevel;
 
 pub use crate::runtime::readable::Readable;
+pub use produce::{AppendRefusal, Batch};
 
 /// The entry point for all requests. The owners make the decisions.
 ///
-/// This file has construction, then Produce, transactions and groups. The other methods are grouped by job:
+/// This file has construction, transactions and groups. The other methods are grouped by job:
 ///
-/// - Fetch and ListOffsets: `fetch_sessions.rs`, then `readable.rs` to open a partition, then `reading.rs`.
+/// - Produce: `broker/produce.rs`.
+/// - Fetch and ListOffsets: `fetch_sessions.rs`, then `readable.rs` to open a partition, then `log_reads.rs`.
 /// - Groups of the consumer protocol: `consumer_groups.rs`.
 /// - Share groups and the configs of groups: `share_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
@@ -82,27 +79,6 @@ pub struct Identity {
     pub incarnation: i32,
     /// Whether a Metadata request creates unknown topics.
     pub auto_create: bool,
-}
-
-/// One validated batch to store.
-#[derive(Debug, Clone)]
-pub struct Batch {
-    pub header: Header,
-    pub bytes: Bytes,
-    /// The transactional id that the request named.
-    pub id: Option<TransactionalId>,
-    /// Whether the reply waits for the disk (acks=all).
-    pub durable: bool,
-    pub timestamp_type: TimestampType,
-    pub protocol: TxnProtocol,
-}
-
-/// The reason why a batch was not stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AppendRefusal {
-    pub refusal: Refusal,
-    /// Set if the response includes the log start (T-318).
-    pub log_start: Option<Offset>,
 }
 
 impl Broker {
@@ -217,6 +193,10 @@ impl Broker {
         self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command));
         await_reply(waiting, Refusal::NotCoordinator).await
     }
+
+    pub(super) async fn query(&self, query: StateQuery) -> Result<Reply, Refusal> {
+        self.request(Command::Query(query)).await
+    }
 }
 
 pub(super) fn new_topic_id() -> TopicId {
@@ -242,99 +222,13 @@ pub(super) fn unexpected_reply() -> Refusal {
     Refusal::CoordinatorNotAvailable
 }
 
-// ---- Produce ----
-
-/// How many times a Produce asks the coordinator for its grant before the client is told to retry.
-const MAX_VERIFICATIONS: u32 = 3;
-
-impl Broker {
-    /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
-    /// mailbox before the first await, so calls made in order are stored in order. If it has to wait for a grant, which
-    /// may be that of the next transaction, it is stored only if `is_wanted` holds afterwards.
-    ///
-    /// # Errors
-    /// T-352 to T-385. `engine/partition/produce.rs` lists the causes of each error. INVALID_TXN_STATE usually means
-    /// that the partition is not in an open transaction of the producer: the partition finds no grant,
-    /// `verify_partition` asks the coordinator, and the coordinator refuses.
-    pub async fn produce(
-        &self,
-        part: PartitionId,
-        batch: Batch,
-        is_wanted: impl Fn() -> bool,
-    ) -> Result<Produced, AppendRefusal> {
-        if self.is_disk_low() {
-            self.report_missed(part, &batch.header);
-            return Err(AppendRefusal { refusal: Refusal::KafkaStorageError, log_start: None });
-        }
-        for _ in 0..MAX_VERIFICATIONS {
-            match self.append(part, &batch).await? {
-                Some(produced) => return Ok(produced),
-                None => self.verify_partition(part, &batch).await?,
-            }
-            if !is_wanted() {
-                return Err(AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None });
-            }
-        }
-        Err(AppendRefusal { refusal: Refusal::ConcurrentTransactions, log_start: None })
-    }
-
-    async fn append(&self, part: PartitionId, batch: &Batch) -> Result<Option<Produced>, AppendRefusal> {
-        let waiting = self.router.pending_replies.register();
-        self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch)));
-        let refused = |refusal, log_start| AppendRefusal { refusal, log_start };
-        match waiting.receive().await {
-            None => Err(refused(Refusal::NotLeaderOrFollower, None)),
-            Some(Reply::Produced(produced)) => Ok(Some(produced)),
-            Some(Reply::Unverified) => Ok(None),
-            Some(Reply::RefusedAt(refusal, log_start)) => Err(refused(refusal, Some(log_start))),
-            Some(Reply::Refused(refusal)) => Err(refused(refusal, None)),
-            Some(_) => Err(refused(unexpected_reply(), None)),
-        }
-    }
-
-    /// Asks the coordinator about a batch that has no grant. It sends the grant again or gives the refusal (T-373).
-    async fn verify_partition(&self, part: PartitionId, batch: &Batch) -> Result<(), AppendRefusal> {
-        let refused = |refusal| AppendRefusal { refusal, log_start: None };
-        let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
-            return Err(refused(Refusal::InvalidTxnState));
-        };
-        let began = self.clock.exact();
-        let verdict = self.verify_in_txn(id, producer, part).await;
-        let result = if verdict.is_ok() { Verified::Ok } else { Verified::Refused };
-        self.metrics().verified(result, self.clock.exact().saturating_sub(began));
-        verdict.map_err(|refusal| {
-            let fenced = refusal == Refusal::ProducerFenced;
-            let refusal = if fenced { Refusal::InvalidProducerEpoch } else { refusal };
-            sequence_error(refusal).into_iter().for_each(|error| self.metrics().sequence_error(error));
-            refused(refusal)
-        })
-    }
-
-    /// Reports a batch that was refused before it reached the partition, so that later batches of its producer cannot
-    /// overtake the retry.
-    pub fn report_missed(&self, part: PartitionId, header: &Header) {
-        if header.producer().is_some() {
-            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header))));
-        }
-    }
-
-    /// Whether records must be refused to keep disk space for offsets, decisions and markers.
-    pub fn is_disk_low(&self) -> bool {
-        self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
-    }
+/// Takes the value out of a reply that must be of the given variant.
+macro_rules! expect_reply {
+    ($variant:path, $reply:expr) => {
+        if let $variant(value) = $reply { Ok(value) } else { Err(crate::runtime::broker::unexpected_reply()) }
+    };
 }
-
-fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
-    PartitionMessage::Append(Box::new(Append {
-        to,
-        header: batch.header,
-        batch: batch.bytes.clone(),
-        id: batch.id.clone(),
-        durable: batch.durable,
-        timestamp_type: batch.timestamp_type,
-        protocol: batch.protocol,
-    }))
-}
+pub(super) use expect_reply;
 
 // ---- Transactions ----
 
@@ -348,8 +242,7 @@ impl Broker {
         client: Option<Arc<TxnClient>>,
     ) -> Result<Producer, Refusal> {
         let init = Command::InitProducer { id, timeout_ms, expected, client };
-        let Reply::Producer(producer) = self.request(init).await? else { return Err(unexpected_reply()) };
-        Ok(producer)
+        expect_reply!(Reply::Producer, self.request(init).await?)
     }
 
     /// AddPartitionsToTxn and AddOffsetsToTxn (T-212).
@@ -454,8 +347,7 @@ impl Broker {
     }
 
     async fn request_group(&self, command: Command) -> Result<GroupReply, Refusal> {
-        let Reply::Group(reply) = self.request(command).await? else { return Err(unexpected_reply()) };
-        Ok(*reply)
+        Ok(*expect_reply!(Reply::Group, self.request(command).await?)?)
     }
 
     /// OffsetCommit (O-606, O-607).
@@ -471,12 +363,10 @@ impl Broker {
         parts: Option<Vec<PartitionId>>,
         require_stable: bool,
     ) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
-        let Reply::Offsets(offsets) =
+        expect_reply!(
+            Reply::Offsets,
             self.request(Command::FetchOffsets { group, member, parts, require_stable }).await?
-        else {
-            return Err(unexpected_reply());
-        };
-        Ok(offsets)
+        )
     }
 }
 

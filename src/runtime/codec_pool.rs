@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Mutex as Turns, MutexGuard, Semaphore};
 
 use crate::engine::batch::CodecBudget;
-use crate::runtime::reading::Reserved;
+use crate::runtime::log_reads::Reserved;
 
 /// The maximum number of concurrent jobs of ordinary size. A job that needs more memory runs alone.
 const MAX_CONCURRENT: usize = 4;

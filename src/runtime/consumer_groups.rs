@@ -9,7 +9,7 @@ use crate::engine::group::consumer::{
     ConsumerDescription, HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
 };
 use crate::engine::{GroupId, Refusal, TopicName};
-use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, Reply, StateQuery};
 
 /// How many names are matched before other tasks get the thread.
@@ -26,9 +26,7 @@ impl Broker {
         let mut request = Arc::new(request);
         loop {
             let command = Command::ConsumerHeartbeat(group.clone(), Arc::clone(&request));
-            let Reply::ConsumerHeartbeat(outcome) = self.request(command).await? else {
-                return Err(unexpected_reply().into());
-            };
+            let outcome = expect_reply!(Reply::ConsumerHeartbeat, self.request(command).await?)?;
             match *outcome {
                 HeartbeatOutcome::Answered(reply) => return Ok(reply),
                 HeartbeatOutcome::Refused(error) => return Err(error),
@@ -73,9 +71,6 @@ impl Broker {
         &self,
         ids: Vec<GroupId>,
     ) -> Result<Vec<Result<ConsumerDescription, Refusal>>, Refusal> {
-        let Reply::ConsumerGroups(groups) = self.request(Command::Query(StateQuery::ConsumerGroups(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
+        expect_reply!(Reply::ConsumerGroups, self.query(StateQuery::ConsumerGroups(ids)).await?)
     }
 }

@@ -6,7 +6,6 @@
 //!   log end.
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -19,6 +18,7 @@ use crate::engine::PartitionId;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::{Metrics, SyncedFile};
 use crate::runtime::coordinator::{CoordinatorTurn, FlushLevel};
+use crate::runtime::flush_queue::FlushQueue;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::PendingFlush;
 use crate::runtime::partition::published::{Availability, Published, SharedPartition};
@@ -467,68 +467,3 @@ impl GroupCommit {
         self.settler.notify_one();
     }
 }
-
-/// The flushed position of a log or of the journal, and the waiters for later positions. No thread blocks here: a
-/// waiter is a value that is handed to the thread that advances the queue past its position.
-pub struct FlushQueue<W> {
-    state: Mutex<QueueState<W>>,
-}
-
-struct QueueState<W> {
-    flushed: u64,
-    /// Sorted by position, then by arrival.
-    waiting: VecDeque<(u64, W)>,
-}
-
-impl<W> QueueState<W> {
-    fn take(&mut self, upto: u64) -> Vec<W> {
-        let count = self.waiting.partition_point(|(position, _)| *position <= upto);
-        self.waiting.drain(..count).map(|(_, waiter)| waiter).collect()
-    }
-}
-
-impl<W> FlushQueue<W> {
-    pub fn new(flushed: u64) -> Self {
-        Self { state: Mutex::new(QueueState { flushed, waiting: VecDeque::new() }) }
-    }
-
-    /// Waits for `upto`. If that is on disk already, the waiter is handed back at once.
-    pub fn wait(&self, upto: u64, waiter: W) -> Option<W> {
-        let mut state = self.state.lock();
-        if state.flushed >= upto {
-            return Some(waiter);
-        }
-        let at = state.waiting.partition_point(|(position, _)| *position <= upto);
-        state.waiting.insert(at, (upto, waiter));
-        None
-    }
-
-    /// Records that everything up to `upto` is on disk, and returns the released waiters in order.
-    pub fn advance(&self, upto: u64) -> Vec<W> {
-        let mut state = self.state.lock();
-        state.flushed = state.flushed.max(upto);
-        state.take(upto)
-    }
-
-    /// Like [`advance`](Self::advance), but the position moves only after `release` has handled all waiters. A waiter
-    /// that arrives meanwhile is released after them, so no reply overtakes the update that it depends on.
-    pub fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
-        loop {
-            let mut state = self.state.lock();
-            let done = state.take(upto);
-            if done.is_empty() {
-                state.flushed = state.flushed.max(upto);
-                return;
-            }
-            drop(state);
-            release(done);
-        }
-    }
-
-    pub fn position(&self) -> u64 {
-        self.state.lock().flushed
-    }
-}
-
-#[cfg(test)]
-mod tests;

@@ -23,6 +23,8 @@ pub mod events;
 pub mod faults;
 pub mod fencing;
 pub mod fetch_sessions;
+pub mod flush_queue;
+pub mod futures;
 pub mod group_commit;
 #[cfg(any(test, simulator))]
 #[cfg_attr(not(simulator), allow(dead_code, reason = "only the simulator uses some of it"))]
@@ -37,13 +39,13 @@ pub mod harness;
 pub mod history;
 mod inspect;
 pub mod log_ends;
+pub mod log_reads;
 pub mod messages;
 pub mod partition;
 pub mod partitions;
 pub mod quotas;
 pub mod readable;
 pub mod readiness;
-pub mod reading;
 pub mod recovery;
 pub mod retention;
 pub mod router;

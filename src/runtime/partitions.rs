@@ -4,6 +4,8 @@
 //! runs a light turn itself, which saves two thread switches. For any other turn the partition is queued once, and a
 //! pool thread passes it all messages that have arrived.
 
+mod damage;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,15 +23,14 @@ use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::messages::{PartitionConfig, PartitionMessage};
-use crate::runtime::partition::lifecycle::{Lifecycle, reply_gone};
+use crate::runtime::partition::lifecycle::Lifecycle;
 use crate::runtime::partition::load::PartitionSource;
+use crate::runtime::partition::ownerless::reply_gone;
 use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::router::Router;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
-use crate::store::error::is_failed_read;
-use crate::store::log::{LogRead, ReadMode};
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 
@@ -100,7 +101,8 @@ enum Scheduled {
 }
 
 /// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
-/// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown.
+/// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown. `damage` has
+/// those that record damage.
 pub struct Partitions {
     slots: RwLock<BTreeMap<PartitionId, Arc<Slot>>>,
     settings: PartitionSettings,
@@ -281,61 +283,6 @@ impl Partitions {
         self.settings.unverified.bytes()
     }
 
-    /// Records a read error, and returns whether it is the partition's first damage. The record lasts until the topic
-    /// is deleted or the broker restarts.
-    pub fn record_unreadable(&self, part: PartitionId, why: &str) -> bool {
-        let mut damages = self.damages.lock();
-        let replaces = self.failed_reads.lock().remove(&part).is_some();
-        let is_new = (replaces || !damages.contains_key(&part)) && self.slot(part).is_some();
-        if is_new {
-            damages.insert(part, why.to_owned());
-        }
-        is_new
-    }
-
-    /// Like [`record_unreadable`](Self::record_unreadable), for a read at offset `from`. If the device refused it, the
-    /// record lasts only until [`retry_failed_reads`](Self::retry_failed_reads) succeeds there.
-    pub fn record_unreadable_at(&self, part: PartitionId, from: Offset, why: &str) -> bool {
-        if !is_failed_read(why) {
-            return self.record_unreadable(part, why);
-        }
-        let mut damages = self.damages.lock();
-        let is_new = !damages.contains_key(&part) && self.slot(part).is_some();
-        if is_new {
-            damages.insert(part, why.to_owned());
-            self.failed_reads.lock().insert(part, from);
-        }
-        is_new
-    }
-
-    /// Repeats the reads that the device refused, so that an error which has passed does not leave the broker unready.
-    pub fn retry_failed_reads(&self) {
-        let failed = self.failed_reads.lock().clone();
-        for (part, from) in failed {
-            if self.slot(part).is_some_and(|slot| !is_readable_at(&slot.shared, from)) {
-                continue;
-            }
-            let mut damages = self.damages.lock();
-            if self.failed_reads.lock().remove(&part).is_some() && damages.remove(&part).is_some() {
-                tracing::info!(part = part.0, from, "a read that failed succeeds again");
-            }
-        }
-    }
-
-    /// Returns the number of partitions that are partly or wholly unreadable.
-    pub fn damaged(&self) -> usize {
-        self.damages.lock().len()
-    }
-
-    pub fn damaged_parts(&self) -> Vec<PartitionId> {
-        self.damages.lock().keys().copied().collect()
-    }
-
-    /// Describes the damage of each partition, for the readiness check.
-    pub fn damages(&self) -> Vec<String> {
-        self.damages.lock().values().cloned().collect()
-    }
-
     /// Returns the directory and settings of a partition that has not been opened since startup.
     pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
         slot.lifecycle.lock().unopened().cloned()
@@ -353,14 +300,6 @@ impl Partitions {
     pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
     }
-}
-
-/// Whether a consumer would get the batch at `from`, or at the log start if that has passed it.
-fn is_readable_at(shared: &SharedPartition, from: Offset) -> bool {
-    let (Some(reader), view) = (shared.reader(), shared.published()) else { return false };
-    let (from, limit, mode) = (from.max(view.log_start), view.high_watermark, ReadMode::Block);
-    let read = LogRead { from, limit, max_bytes: 1 << 20, at_least_one: true, memory_bytes: 1 << 20, mode };
-    view.availability == Availability::Open && reader.read(&read).is_ok() && reader.aborted(from, limit, mode).is_ok()
 }
 
 /// Turns and flushes.
@@ -508,20 +447,6 @@ impl Partitions {
         }
         self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
-    }
-
-    /// Updates `damages` after a turn. The caller still holds the partition's lock.
-    fn record_damage(&self, lifecycle: &Lifecycle, was_damaged: bool) {
-        match lifecycle.why_damaged() {
-            Some(why) if !was_damaged => {
-                self.failed_reads.lock().remove(&lifecycle.part());
-                self.damages.lock().insert(lifecycle.part(), why.to_owned());
-            }
-            None if was_damaged => {
-                self.damages.lock().remove(&lifecycle.part());
-            }
-            Some(_) | None => {}
-        }
     }
 
     /// Wakes the partitions that have work to retry; see [`Lifecycle::waits_for_space`].

@@ -10,7 +10,7 @@ use crate::engine::access::Principal;
 use crate::engine::quota::{Direction, QuotaChange, QuotaError, Usage};
 use crate::metrics::Quota;
 use crate::runtime::access::AccessChange;
-use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::Reply;
 use crate::runtime::warnings::WarningLog;
 
@@ -41,8 +41,10 @@ impl Broker {
         changes: Vec<QuotaChange>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), QuotaError>>, Refusal> {
-        let reply = self.change_access(by, AccessChange::AlterQuotas { changes, validate_only }).await?;
-        if let Reply::QuotasAltered(results) = reply { Ok(results) } else { Err(unexpected_reply()) }
+        expect_reply!(
+            Reply::QuotasAltered,
+            self.change_access(by, AccessChange::AlterQuotas { changes, validate_only }).await?
+        )
     }
 
     /// Returns the quota of a client, if it has one. While no quota is set, this reads one flag.

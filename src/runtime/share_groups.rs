@@ -8,7 +8,7 @@ use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{Acquired, Allowance, Offer, ShareGroup, ShareHeartbeat, Ticket};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
-use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareReply, StateQuery};
 use crate::runtime::router::Router;
 
@@ -35,10 +35,7 @@ impl Broker {
         group: GroupId,
         request: ShareHeartbeat,
     ) -> Result<HeartbeatReply, HeartbeatError> {
-        let ShareReply::Heartbeat(reply) = self.ask(ShareCommand::Heartbeat(group, request)).await? else {
-            return Err(unexpected_reply().into());
-        };
-        reply
+        expect_reply!(ShareReply::Heartbeat, self.ask(ShareCommand::Heartbeat(group, request)).await?)?
     }
 
     pub fn guard_share_sessions(&self, connection: u64) -> SessionsGuard {
@@ -47,18 +44,12 @@ impl Broker {
 
     /// Updates the session and stores the acknowledgments.
     pub async fn begin_share_request(&self, request: SessionRequest) -> Result<Begun, Refusal> {
-        let ShareReply::Begun(begun) = self.ask(ShareCommand::Begin(request)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(begun)
+        expect_reply!(ShareReply::Begun, self.ask(ShareCommand::Begin(request)).await?)
     }
 
     /// Returns the session's view after applying the placements.
     pub async fn share_view(&self, ticket: Ticket, placements: Vec<Placement>) -> Result<SessionView, Refusal> {
-        let ShareReply::View(view) = self.ask(ShareCommand::Look { ticket, placements }).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(view)
+        expect_reply!(ShareReply::View, self.ask(ShareCommand::Look { ticket, placements }).await?)
     }
 
     /// Resolves when records may have become available that `seen` does not show. New records in a log do not count.
@@ -73,27 +64,17 @@ impl Broker {
         offers: Vec<(PartitionId, Offer)>,
         allowance: Allowance,
     ) -> Result<Vec<Vec<Acquired>>, Refusal> {
-        let ShareReply::Acquired(acquired) = self.ask(ShareCommand::Acquire { ticket, offers, allowance }).await?
-        else {
-            return Err(unexpected_reply());
-        };
-        Ok(acquired)
+        expect_reply!(ShareReply::Acquired, self.ask(ShareCommand::Acquire { ticket, offers, allowance }).await?)
     }
 
     /// ShareGroupDescribe.
     pub async fn share_group(&self, id: GroupId) -> Result<ShareGroup, Refusal> {
-        let ShareReply::Group(group) = self.ask(ShareCommand::Describe(id)).await? else {
-            return Err(unexpected_reply());
-        };
-        group
+        expect_reply!(ShareReply::Group, self.ask(ShareCommand::Describe(id)).await?)?
     }
 
     /// DescribeShareGroupOffsets.
     pub async fn share_progress(&self, id: GroupId) -> Result<Vec<(PartitionId, ShareProgress)>, Refusal> {
-        let ShareReply::Progress(progress) = self.ask(ShareCommand::Progress(id)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(progress)
+        expect_reply!(ShareReply::Progress, self.ask(ShareCommand::Progress(id)).await?)
     }
 
     /// AlterShareGroupOffsets.
@@ -108,18 +89,12 @@ impl Broker {
 
     /// DescribeConfigs for a group. Without `keys` it returns all.
     pub async fn group_configs(&self, id: GroupId, keys: Vec<String>) -> Result<Vec<ConfigEntry>, Refusal> {
-        let Reply::Configs(entries) = self.request(Command::Query(StateQuery::GroupConfigs(id, keys))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(entries)
+        expect_reply!(Reply::Configs, self.query(StateQuery::GroupConfigs(id, keys)).await?)
     }
 
     /// Returns the groups that have configs.
     pub async fn configured_groups(&self) -> Result<Vec<GroupId>, Refusal> {
-        let Reply::GroupIds(ids) = self.request(Command::Query(StateQuery::ConfiguredGroups)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(ids)
+        expect_reply!(Reply::GroupIds, self.query(StateQuery::ConfiguredGroups).await?)
     }
 
     async fn command(&self, command: ShareCommand) -> Result<Reply, Refusal> {
@@ -127,7 +102,6 @@ impl Broker {
     }
 
     async fn ask(&self, command: ShareCommand) -> Result<ShareReply, Refusal> {
-        let Reply::Share(reply) = self.command(command).await? else { return Err(unexpected_reply()) };
-        Ok(*reply)
+        Ok(*expect_reply!(Reply::Share, self.command(command).await?)?)
     }
 }

@@ -12,7 +12,7 @@ use super::SENT;
 use super::export::SpanCounts;
 use super::traceparent;
 use super::transactions::Transactions;
-use crate::api::service::{Incoming, Peer, Reply, ReplyFuture};
+use crate::api::service::{Handled, HandlerFuture, Incoming, Peer};
 use crate::api::traces::{self as api, Trace, TraceFact};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal, TransactionalId};
@@ -118,7 +118,7 @@ enum Topics {
 }
 
 impl Trace for Request {
-    fn follow(&self, work: ReplyFuture) -> ReplyFuture {
+    fn follow(&self, work: HandlerFuture) -> HandlerFuture {
         Box::pin(work.instrument(self.log_span.clone()).instrument(self.span.clone()))
     }
 
@@ -135,9 +135,9 @@ impl Trace for Request {
         }
     }
 
-    fn responded(&self, reply: &Reply) {
+    fn responded(&self, handled: &Handled) {
         self.facts.lock().answered = true;
-        if let Reply::Close(why) = reply {
+        if let Handled::Close(why) = handled {
             self.span.set_status(Status::error(why.clone()));
         }
     }

@@ -13,6 +13,7 @@ const RENAMED: &[(&str, &str)] = &[
     ("runtime::ends", "runtime::log_ends"),
     ("runtime::partition::debt", "runtime::warnings"),
     ("runtime::partition::place", "runtime::partition::lifecycle"),
+    ("runtime::reading", "runtime::log_reads"),
     ("runtime::room", "runtime::disk_space"),
     ("runtime::sizes", "runtime::disk_use"),
     ("runtime::start", "runtime::recovery"),

@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CreateTopicsRequest, InitProducerIdRequest, JoinGroupRequest,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
-use oncelog::api::service::{Incoming, Peer, Reply, Service};
+use oncelog::api::service::{Handled, Incoming, Peer, Service};
 use oncelog::api::{Ctx, Handlers};
 use oncelog::config::{Config, Environment, Flags, ListenerName};
 use oncelog::engine::access::Principal;
@@ -88,14 +88,14 @@ impl Broker {
             pending.await
         };
         match reply {
-            Reply::Response(_) if version > frames::codec(api).highest => {}
-            Reply::Response(pieces) => {
+            Handled::Response(_) if version > frames::codec(api).highest => {}
+            Handled::Response(pieces) => {
                 let body = pieces.concat();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");
             }
-            Reply::WithFiles(_) => assert_eq!(api, Api::Fetch),
-            Reply::Nothing => assert_eq!(api, Api::Produce),
-            Reply::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
+            Handled::WithFiles(_) => assert_eq!(api, Api::Fetch),
+            Handled::Nothing => assert_eq!(api, Api::Produce),
+            Handled::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
         }
     }
 

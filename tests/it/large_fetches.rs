@@ -336,7 +336,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 
 #[test]
 fn beyond_256_transfers_records_are_copied() {
-    use oncelog::runtime::reading::{ReadRange, Selected};
+    use oncelog::runtime::log_reads::{ReadRange, Selected};
 
     let (test, _faults) = with_faults();
     let size = fill(&mut test.connect(), 1);

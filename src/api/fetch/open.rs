@@ -6,7 +6,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use crate::api::Ctx;
-use crate::api::join::join_all;
 use crate::api::rights::Rights;
 use crate::api::topic_keys::Named;
 use crate::engine::access::Operation;
@@ -14,6 +13,7 @@ use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::fetch::session::PartitionFetch;
 use crate::engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
 use crate::engine::{Offset, PartitionId, Refusal, TopicKey};
+use crate::runtime::futures::join_all;
 use crate::runtime::partition::published::Published;
 use crate::runtime::readable::{Readable, bounds_at};
 

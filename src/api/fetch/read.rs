@@ -9,7 +9,7 @@ use crate::api::{Call, Ctx};
 use crate::engine::batch::Header;
 use crate::engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use crate::engine::{Offset, Refusal};
-use crate::runtime::reading::{Batches, Portion, ReadRange, Reserved, Selected};
+use crate::runtime::log_reads::{Batches, Portion, ReadRange, Reserved, Selected};
 use crate::wire::fetch_response::Payload;
 
 /// The size of each read while counting towards `min_bytes`.

@@ -9,8 +9,7 @@ use kafka_protocol::messages::{GroupId, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::{BATCHED, GroupLookup, RefusedGroup, Topic};
-use crate::api::ctx::{Call, Codes, Ctx};
-use crate::api::service::Reply;
+use crate::api::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::api::topic_keys::echoed;
 use crate::engine::Refusal;
 use crate::engine::coordinator::offsets::OffsetLookup;
@@ -46,7 +45,7 @@ impl PartitionEntry {
     }
 }
 
-pub(super) fn encode(ctx: &Ctx, call: &Call, found: Vec<GroupLookup>) -> Reply {
+pub(super) fn encode(ctx: &Ctx, call: &Call, found: Vec<GroupLookup>) -> HandlerResult {
     let mut codes = Codes::new(ctx, call);
     let response = if call.version < BATCHED {
         // These versions have exactly one group.

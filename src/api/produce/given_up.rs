@@ -1,7 +1,7 @@
 //! Recognizes a Produce that its client has given up while it waited (V-134).
 
 use super::Validated;
-use crate::api::service::Reply;
+use crate::api::service::Handled;
 use crate::api::{Call, Ctx};
 use crate::wire::unacked;
 
@@ -18,11 +18,11 @@ impl<'a> Interest<'a> {
         Self { ctx, call, aborts_before: call.peer.state.presence.aborts_before() }
     }
 
-    /// Fails with the reply if none of the batches may be stored.
-    pub(super) fn check(&self, validated: &[Validated]) -> Result<(), Reply> {
+    /// Fails with what becomes of the request if none of the batches may be stored.
+    pub(super) fn check(&self, validated: &[Validated]) -> Result<(), Handled> {
         let presence = &self.call.peer.state.presence;
         if presence.is_gone() && !unacked::is_body(self.call.version, &self.call.body) {
-            return Err(Reply::Nothing);
+            return Err(Handled::Nothing);
         }
         let producer_id = validated.iter().find_map(|validated| match validated {
             Validated::Accepted(_, batch) if batch.header.is_transactional() => Some(batch.header.producer_id),
@@ -31,7 +31,7 @@ impl<'a> Interest<'a> {
         if producer_id.is_some_and(|producer_id| self.has_aborted(producer_id)) {
             // The requests behind this one were given up with it. A client that is still there sends them again.
             presence.set_gone();
-            return Err(Reply::Close("a Produce was still waiting when its producer aborted the transaction".into()));
+            return Err(Handled::Close("a Produce was still waiting when its producer aborted the transaction".into()));
         }
         Ok(())
     }

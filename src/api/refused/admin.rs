@@ -16,14 +16,13 @@ use kafka_protocol::messages::{
 };
 
 use super::{ErrorResponse, unless_empty};
-use crate::api::service::Reply;
-use crate::api::{Call, Ctx, convert};
+use crate::api::{Call, Ctx, HandlerResult, convert};
 
 pub(super) fn create_topics(call: &Call, code: i16) -> ErrorResponse {
     let request: CreateTopicsRequest = call.decode()?;
     let topic = |name| CreatableTopicResult::default().with_name(name).with_error_code(code).with_error_message(None);
     let topics = request.topics.into_iter().map(|requested| topic(requested.name)).collect();
-    Ok(unless_empty(topics, |topics| call.encode(&CreateTopicsResponse::default().with_topics(topics))))
+    unless_empty(topics, |topics| call.encode(&CreateTopicsResponse::default().with_topics(topics)))
 }
 
 /// Topics are identified by name, or from version 6 on by name or id.
@@ -34,14 +33,14 @@ pub(super) fn delete_topics(call: &Call, code: i16) -> ErrorResponse {
     let topics = request.topics.into_iter();
     let either = topics.map(|requested| result().with_name(requested.name).with_topic_id(requested.topic_id));
     let topics = named.chain(either).collect();
-    Ok(unless_empty(topics, |topics| call.encode(&DeleteTopicsResponse::default().with_responses(topics))))
+    unless_empty(topics, |topics| call.encode(&DeleteTopicsResponse::default().with_responses(topics)))
 }
 
 pub(super) fn create_partitions(call: &Call, code: i16) -> ErrorResponse {
     let request: CreatePartitionsRequest = call.decode()?;
     let topic = |name| CreatePartitionsTopicResult::default().with_name(name).with_error_code(code);
     let topics = request.topics.into_iter().map(|requested| topic(requested.name)).collect();
-    Ok(unless_empty(topics, |topics| call.encode(&CreatePartitionsResponse::default().with_results(topics))))
+    unless_empty(topics, |topics| call.encode(&CreatePartitionsResponse::default().with_results(topics)))
 }
 
 pub(super) fn alter_configs(call: &Call, code: i16) -> ErrorResponse {
@@ -52,7 +51,7 @@ pub(super) fn alter_configs(call: &Call, code: i16) -> ErrorResponse {
             .with_resource_name(requested.resource_name)
             .with_error_code(code)
     });
-    Ok(unless_empty(resources.collect(), |all| call.encode(&AlterConfigsResponse::default().with_responses(all))))
+    unless_empty(resources.collect(), |all| call.encode(&AlterConfigsResponse::default().with_responses(all)))
 }
 
 pub(super) fn incremental_alter_configs(call: &Call, code: i16) -> ErrorResponse {
@@ -64,7 +63,7 @@ pub(super) fn incremental_alter_configs(call: &Call, code: i16) -> ErrorResponse
             .with_error_code(code)
     });
     let response = |all| call.encode(&IncrementalAlterConfigsResponse::default().with_responses(all));
-    Ok(unless_empty(resources.collect(), response))
+    unless_empty(resources.collect(), response)
 }
 
 pub(super) fn describe_configs(call: &Call, code: i16) -> ErrorResponse {
@@ -75,10 +74,10 @@ pub(super) fn describe_configs(call: &Call, code: i16) -> ErrorResponse {
             .with_resource_name(requested.resource_name)
             .with_error_code(code)
     });
-    Ok(unless_empty(resources.collect(), |all| call.encode(&DescribeConfigsResponse::default().with_results(all))))
+    unless_empty(resources.collect(), |all| call.encode(&DescribeConfigsResponse::default().with_results(all)))
 }
 
-pub(super) fn describe_log_dirs(ctx: &Ctx, call: &Call, code: i16) -> Reply {
+pub(super) fn describe_log_dirs(ctx: &Ctx, call: &Call, code: i16) -> HandlerResult {
     let dir = DescribeLogDirsResult::default()
         .with_log_dir(convert::text(&ctx.config.data_dir.display().to_string()))
         .with_error_code(code);
@@ -90,5 +89,5 @@ pub(super) fn describe_transactions(call: &Call, code: i16) -> ErrorResponse {
     let one = |id| TransactionState::default().with_transactional_id(id).with_error_code(code);
     let all = request.transactional_ids.into_iter().map(one).collect();
     let response = |all| call.encode(&DescribeTransactionsResponse::default().with_transaction_states(all));
-    Ok(unless_empty(all, response))
+    unless_empty(all, response)
 }

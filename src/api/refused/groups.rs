@@ -1,27 +1,24 @@
 //! Error responses for the group and offset APIs.
 
+use std::iter::repeat;
+
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponseTopic,
-};
-use kafka_protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, FindCoordinatorRequest, FindCoordinatorResponse, JoinGroupRequest,
-    JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetCommitResponse,
-    OffsetFetchRequest, OffsetFetchResponse, TxnOffsetCommitRequest, consumer_group_describe_response,
+    JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetFetchRequest,
+    OffsetFetchResponse, TxnOffsetCommitRequest, consumer_group_describe_response,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::{ErrorResponse, unless_empty};
-use crate::api::topic_keys::echoed;
-use crate::api::{Call, find_coordinator, offset_fetch, txn_offset_commit};
+use crate::api::{Call, find_coordinator, offset_commit, offset_fetch, txn_offset_commit};
 
 /// The first version of OffsetFetch with a top-level error code (O-621).
 const TOP_LEVEL_CODE_SINCE: i16 = 2;
@@ -30,25 +27,12 @@ const JOIN_WITHOUT_PROTOCOL: i16 = 7;
 
 pub(super) fn offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetCommitRequest = call.decode()?;
-    let topics = request.topics.into_iter().map(|topic| {
-        let partition =
-            |index| OffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code);
-        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-        let (name, id) = echoed(call, topic.name);
-        OffsetCommitResponseTopic::default().with_name(name).with_topic_id(id).with_partitions(partitions)
-    });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetCommitResponse::default().with_topics(topics))))
+    unless_empty(request.topics, |topics| offset_commit::respond(call, topics, &mut repeat(code)))
 }
 
 pub(super) fn txn_offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let request: TxnOffsetCommitRequest = call.decode()?;
-    let topics = request.topics.into_iter().map(|topic| {
-        let partition =
-            |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code);
-        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-        TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
-    });
-    Ok(unless_empty(topics.collect(), |topics| txn_offset_commit::respond(call, topics)))
+    unless_empty(request.topics, |topics| txn_offset_commit::respond(call, topics, &mut repeat(code)))
 }
 
 pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
@@ -56,10 +40,10 @@ pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
     if call.version >= offset_fetch::BATCHED {
         let group = |id| OffsetFetchResponseGroup::default().with_group_id(id).with_error_code(code);
         let groups = request.groups.into_iter().map(|requested| group(requested.group_id)).collect();
-        return Ok(unless_empty(groups, |groups| call.encode(&OffsetFetchResponse::default().with_groups(groups))));
+        return unless_empty(groups, |groups| call.encode(&OffsetFetchResponse::default().with_groups(groups)));
     }
     if call.version >= TOP_LEVEL_CODE_SINCE {
-        return Ok(Some(call.encode(&OffsetFetchResponse::default().with_error_code(code))));
+        return call.encode(&OffsetFetchResponse::default().with_error_code(code)).map(Some);
     }
     let topics = request.topics.unwrap_or_default().into_iter().map(|topic| {
         let partition = |index| {
@@ -72,20 +56,20 @@ pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partition_indexes.into_iter().map(partition).collect();
         OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetFetchResponse::default().with_topics(topics))))
+    unless_empty(topics.collect(), |topics| call.encode(&OffsetFetchResponse::default().with_topics(topics)))
 }
 
 pub(super) fn find_coordinator(call: &Call, code: i16) -> ErrorResponse {
     let request: FindCoordinatorRequest = call.decode()?;
     if call.version < find_coordinator::BATCHED {
         let no_coordinator = FindCoordinatorResponse::default().with_node_id((-1).into()).with_port(-1);
-        return Ok(Some(call.encode(&no_coordinator.with_error_code(code))));
+        return call.encode(&no_coordinator.with_error_code(code)).map(Some);
     }
     let coordinator =
         |key| Coordinator::default().with_key(key).with_node_id((-1).into()).with_port(-1).with_error_code(code);
     let coordinators = request.coordinator_keys.into_iter().map(coordinator).collect();
     let response = |coordinators| call.encode(&FindCoordinatorResponse::default().with_coordinators(coordinators));
-    Ok(unless_empty(coordinators, response))
+    unless_empty(coordinators, response)
 }
 
 pub(super) fn join_group(call: &Call, code: i16) -> ErrorResponse {
@@ -96,7 +80,7 @@ pub(super) fn join_group(call: &Call, code: i16) -> ErrorResponse {
         .with_generation_id(-1)
         .with_protocol_name(protocol)
         .with_member_id(request.member_id);
-    Ok(Some(call.encode(&response)))
+    call.encode(&response).map(Some)
 }
 
 /// Later versions also have a code for each member, but clients check the top-level code first.
@@ -109,14 +93,14 @@ pub(super) fn leave_group(call: &Call, code: i16) -> ErrorResponse {
             .with_error_code(code)
     };
     let members = request.members.into_iter().map(member).collect();
-    Ok(Some(call.encode(&LeaveGroupResponse::default().with_error_code(code).with_members(members))))
+    call.encode(&LeaveGroupResponse::default().with_error_code(code).with_members(members)).map(Some)
 }
 
 pub(super) fn describe_groups(call: &Call, code: i16) -> ErrorResponse {
     let request: DescribeGroupsRequest = call.decode()?;
     let group = |id| DescribedGroup::default().with_group_id(id).with_error_code(code);
     let groups = request.groups.into_iter().map(group).collect();
-    Ok(unless_empty(groups, |groups| call.encode(&DescribeGroupsResponse::default().with_groups(groups))))
+    unless_empty(groups, |groups| call.encode(&DescribeGroupsResponse::default().with_groups(groups)))
 }
 
 pub(super) fn consumer_group_describe(call: &Call, code: i16) -> ErrorResponse {
@@ -124,12 +108,12 @@ pub(super) fn consumer_group_describe(call: &Call, code: i16) -> ErrorResponse {
     let group =
         |id| consumer_group_describe_response::DescribedGroup::default().with_group_id(id).with_error_code(code);
     let groups = request.group_ids.into_iter().map(group).collect();
-    Ok(unless_empty(groups, |groups| call.encode(&ConsumerGroupDescribeResponse::default().with_groups(groups))))
+    unless_empty(groups, |groups| call.encode(&ConsumerGroupDescribeResponse::default().with_groups(groups)))
 }
 
 pub(super) fn delete_groups(call: &Call, code: i16) -> ErrorResponse {
     let request: DeleteGroupsRequest = call.decode()?;
     let group = |id| DeletableGroupResult::default().with_group_id(id).with_error_code(code);
     let groups = request.groups_names.into_iter().map(group).collect();
-    Ok(unless_empty(groups, |groups| call.encode(&DeleteGroupsResponse::default().with_results(groups))))
+    unless_empty(groups, |groups| call.encode(&DeleteGroupsResponse::default().with_results(groups)))
 }

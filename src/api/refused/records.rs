@@ -20,9 +20,9 @@ use kafka_protocol::messages::{
 };
 
 use super::{ErrorResponse, unless_empty};
-use crate::api::service::Reply;
+use crate::api::service::Handled;
 use crate::api::topic_keys::Named;
-use crate::api::{Call, Ctx, add_partitions_to_txn, convert, metadata};
+use crate::api::{Call, Close, Ctx, add_partitions_to_txn, convert, metadata};
 use crate::wire::fetch_response::{Partition, Writer};
 
 /// The first version of Fetch with a top-level error code.
@@ -32,7 +32,7 @@ const TOP_LEVEL_CODE_SINCE: i16 = 7;
 pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
     let request: ProduceRequest = call.decode()?;
     if request.acks == 0 {
-        return Err(Reply::Close(format!("a Produce with acks=0 was refused with error code {code}").into()));
+        return Err(Close(format!("a Produce with acks=0 was refused with error code {code}")));
     }
     let topics = request.topic_data.into_iter().map(|topic| {
         let partition = |index| {
@@ -47,7 +47,7 @@ pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
         let response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
         response.with_partition_responses(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&ProduceResponse::default().with_responses(topics))))
+    unless_empty(topics.collect(), |topics| call.encode(&ProduceResponse::default().with_responses(topics)))
 }
 
 /// Each listed partition carries the code, because consumers look there. An incremental request that lists no partition
@@ -56,7 +56,7 @@ pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: FetchRequest = call.decode()?;
     if request.topics.is_empty() {
         let whole = call.version >= TOP_LEVEL_CODE_SINCE;
-        return Ok(whole.then(|| Reply::Response(Writer::refusal(call.version, code))));
+        return Ok(whole.then(|| Handled::Response(Writer::refusal(call.version, code))));
     }
     let mut writer = Writer::begin(call.version, 0, 0, request.topics.len());
     for topic in &request.topics {
@@ -64,7 +64,7 @@ pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
         let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
         writer.topic(&key, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
     }
-    Ok(Some(Reply::Response(writer.end())))
+    Ok(Some(Handled::Response(writer.end())))
 }
 
 pub(super) fn list_offsets(call: &Call, code: i16) -> ErrorResponse {
@@ -80,7 +80,7 @@ pub(super) fn list_offsets(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&ListOffsetsResponse::default().with_topics(topics))))
+    unless_empty(topics.collect(), |topics| call.encode(&ListOffsetsResponse::default().with_topics(topics)))
 }
 
 pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> ErrorResponse {
@@ -91,7 +91,7 @@ pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> ErrorResponse {
         OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
     });
     let response = |topics| call.encode(&OffsetForLeaderEpochResponse::default().with_topics(topics));
-    Ok(unless_empty(topics.collect(), response))
+    unless_empty(topics.collect(), response)
 }
 
 /// The broker is described as usual, and each topic carries the code. "All topics" means those visible to the client.
@@ -112,7 +112,7 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
         }
     };
     let topics: Vec<_> = topics.into_iter().map(|topic| topic.with_error_code(code)).collect();
-    Ok(unless_empty(topics, |topics| call.encode(&metadata::cluster(ctx, call).with_topics(topics))))
+    unless_empty(topics, |topics| call.encode(&metadata::cluster(ctx, call).with_topics(topics)))
 }
 
 pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {
@@ -127,13 +127,13 @@ pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&DeleteRecordsResponse::default().with_topics(topics))))
+    unless_empty(topics.collect(), |topics| call.encode(&DeleteRecordsResponse::default().with_topics(topics)))
 }
 
 pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> ErrorResponse {
     let request: AddPartitionsToTxnRequest = call.decode()?;
     if call.version >= add_partitions_to_txn::BATCHED {
-        return Ok(Some(call.encode(&AddPartitionsToTxnResponse::default().with_error_code(code))));
+        return call.encode(&AddPartitionsToTxnResponse::default().with_error_code(code)).map(Some);
     }
     let topics = request.v3_and_below_topics.into_iter().map(|topic| {
         let partition = |index| {
@@ -144,7 +144,7 @@ pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> ErrorResponse {
     });
     let response =
         |topics| call.encode(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics));
-    Ok(unless_empty(topics.collect(), response))
+    unless_empty(topics.collect(), response)
 }
 
 pub(super) fn write_txn_markers(call: &Call, code: i16) -> ErrorResponse {
@@ -158,9 +158,7 @@ pub(super) fn write_txn_markers(call: &Call, code: i16) -> ErrorResponse {
         });
         WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics.collect())
     });
-    Ok(unless_empty(markers.collect(), |markers| {
-        call.encode(&WriteTxnMarkersResponse::default().with_markers(markers))
-    }))
+    unless_empty(markers.collect(), |markers| call.encode(&WriteTxnMarkersResponse::default().with_markers(markers)))
 }
 
 pub(super) fn describe_producers(call: &Call, code: i16) -> ErrorResponse {
@@ -170,5 +168,5 @@ pub(super) fn describe_producers(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partition_indexes.into_iter().map(partition).collect();
         TopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&DescribeProducersResponse::default().with_topics(topics))))
+    unless_empty(topics.collect(), |topics| call.encode(&DescribeProducersResponse::default().with_topics(topics)))
 }

@@ -5,8 +5,9 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Request};
 
 use super::{can_be_refused, refused};
+use crate::api::Close;
 use crate::api::data_tests::Bench;
-use crate::api::service::Reply;
+use crate::api::service::Handled;
 use crate::wire::Api;
 use crate::wire::guard::tests::sample;
 
@@ -23,7 +24,7 @@ where
     for version in api.versions().lowest..=api.versions().highest.min(R::VERSIONS.max) {
         let call = bench.call(api, version, sample(api, version));
         let reply = refused(&bench.ctx(), &call, CODE);
-        let Ok(Some(Reply::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
+        let Ok(Some(Handled::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
         let mut body = bytes::Bytes::from(pieces.concat());
         let response = R::Response::decode(&mut body, version).unwrap();
         assert!(body.is_empty(), "{api} {version}: {} bytes too many", body.len());
@@ -63,7 +64,7 @@ async fn every_api_carries_the_code_in_every_version() {
 async fn acks_0_and_empty_requests_carry_no_code() {
     let bench = Bench::new().await;
     let unacknowledged = bench.encoded(Api::Produce, 9, &ProduceRequest::default().with_acks(0));
-    assert!(matches!(refused(&bench.ctx(), &unacknowledged, CODE), Err(Reply::Close(_))));
+    assert!(matches!(refused(&bench.ctx(), &unacknowledged, CODE), Err(Close(_))));
     let nothing = bench.encoded(Api::Produce, 9, &ProduceRequest::default().with_acks(-1));
     assert!(matches!(refused(&bench.ctx(), &nothing, CODE), Ok(None)));
     let whole = bench.encoded(Api::Fetch, 12, &FetchRequest::default());

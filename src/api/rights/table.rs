@@ -3,11 +3,10 @@
 use kafka_protocol::messages as kafka;
 
 use super::{Rights, Verdict, denied};
-use crate::api::service::Reply;
 use crate::api::topic_keys::Named;
 use crate::api::{
-    Call, Ctx, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch, offset_for_leader_epoch, produce,
-    share_fetch, share_offsets, sync_group,
+    Call, Close, Ctx, HandlerResult, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch,
+    offset_for_leader_epoch, produce, share_fetch, share_offsets, sync_group,
 };
 use crate::engine::Refusal;
 use crate::engine::access::Operation::{
@@ -16,11 +15,11 @@ use crate::engine::access::Operation::{
 use crate::engine::access::ResourceType;
 use crate::wire::Api;
 
-/// Checks a request. The error closes the connection of one that cannot be decoded.
-type Check = fn(Rights<'_>) -> Result<Verdict, Reply>;
+/// Decodes a request and checks it.
+type Check = fn(Rights<'_>) -> Result<Verdict, Close>;
 
 /// Builds the response to a denied request.
-type BuildDenial = fn(&Ctx, &Call, i16) -> Result<Reply, Reply>;
+type BuildDenial = fn(&Ctx, &Call, i16) -> HandlerResult;
 
 /// One row of the table.
 pub(super) struct RequiredRights {
@@ -151,7 +150,7 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::as_usual::<kafka::OffsetCommitResponse>,
         )
         .and_each(all!(OffsetCommitRequest.topics, |may, topic| {
-            Named::spelled(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
+            Named::of_offsets(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
         })),
         Api::OffsetFetch => {
             each(of!(OffsetFetchRequest, |may, request| { offset_fetch::authorize_all(may.ctx, may.call, request) }))
@@ -232,7 +231,7 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::txn_offset_commit,
         )
         .and_each(all!(TxnOffsetCommitRequest.topics, |may, topic| {
-            Named::spelled(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
+            Named::of_offsets(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
         })),
         Api::EndTxn => whole(
             of!(EndTxnRequest, |may, request| may.transactional_id(Write, &request.transactional_id)),

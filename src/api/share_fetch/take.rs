@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use crate::api::join::{first, join_all};
 use crate::api::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::coordinator::share_fetches::SessionView;
@@ -18,9 +17,10 @@ use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
 use crate::engine::group::OffsetReset;
 use crate::engine::group::share::{Acquired, Allowance, Offer, Position, Ticket, bytes_to_send};
 use crate::engine::{Offset, PartitionId, Refusal};
+use crate::runtime::futures::{first, join_all};
+use crate::runtime::log_reads::{Batches, Portion, ReadRange, Reserved};
 use crate::runtime::partition::published::Published;
 use crate::runtime::readable::{Readable, bounds_at, whole_bounds};
-use crate::runtime::reading::{Batches, Portion, ReadRange, Reserved};
 use crate::wire::share::ShareLimits;
 
 /// The most that is read for one response, unless its first batch is larger. Clients allow 50 MB by default, but

@@ -14,12 +14,12 @@ use super::records::Bounds;
 use super::routes::{ReadRoute, get, read};
 use super::scan::{Cursor, Direction};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::api::join::first;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Topic;
 use crate::http::Caller;
 use crate::runtime::broker::Readable;
+use crate::runtime::futures::first;
 
 pub(super) const MAX_STREAMS: usize = 16;
 /// The rate limit allows one row in this time (200 a second), with bursts of up to one page.

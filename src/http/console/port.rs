@@ -23,7 +23,7 @@ use crate::http::connections::{self, Listening, Remote};
 use crate::http::response::build_response;
 use crate::http::router::run_detached;
 use crate::http::v1::SHUTTING_DOWN;
-use crate::runtime::reading::Reads;
+use crate::runtime::log_reads::Reads;
 
 /// A browser keeps up to six connections open.
 const MAX_CONNECTIONS: usize = 128;

@@ -14,7 +14,6 @@ use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, parse};
 use super::routes::{ReadRoute, get, no_route, read};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::api::join::join_all;
 use crate::engine::access::Operation;
 use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
@@ -22,6 +21,7 @@ use crate::engine::{Offset, PartitionId, Refusal};
 use crate::http::Caller;
 use crate::http::router::Names;
 use crate::runtime::broker::Readable;
+use crate::runtime::futures::join_all;
 use crate::runtime::partition::published::{Availability, Published};
 
 /// How long a scan may take, and how long a request waits for a permit.

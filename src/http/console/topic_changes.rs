@@ -7,11 +7,11 @@ use serde::Deserialize;
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
-use crate::api::join::join_all;
 use crate::duration::duration_ms;
 use crate::engine::Refusal;
 use crate::engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
 use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use crate::runtime::futures::join_all;
 use crate::runtime::messages::TopicKey;
 
 const PURGED_AT_ONCE: usize = 64;

@@ -47,7 +47,7 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
             client.write_all(&alone(0)).await.unwrap();
             broker.expect_started([0]).await;
             broker.script.peer.lock().as_ref().unwrap().state.mute.extend(THROTTLE_MS);
-            broker.reply(0, Reply::Nothing);
+            broker.reply(0, Handled::Nothing);
             client.write_all(frames).await.unwrap();
         }
         Wait::FrameMemory | Wait::DecodedMemory => {
@@ -68,7 +68,7 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
         client.shutdown().await.unwrap();
     }
     match wait {
-        Wait::EarlierRequest => broker.reply(0, Reply::Nothing),
+        Wait::EarlierRequest => broker.reply(0, Handled::Nothing),
         Wait::Throttle => skip_time(Duration::from_millis(THROTTLE_MS.try_into().unwrap())).await,
         Wait::FrameMemory | Wait::DecodedMemory => drop(held),
     }
@@ -113,7 +113,7 @@ async fn only_a_produce_without_acks_and_transaction_outlives_its_connection() {
             broker.expect_quiet().await;
             skip_time(Duration::from_secs(60)).await;
         }
-        [4, 5].into_iter().for_each(|id| broker.reply(id, Reply::Nothing));
+        [4, 5].into_iter().for_each(|id| broker.reply(id, Handled::Nothing));
         broker.expect(Event::Ended("left")).await;
     }
 }

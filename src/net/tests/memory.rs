@@ -67,11 +67,11 @@ struct Large {
 const LARGE_BYTES: usize = 5 << 20;
 
 impl Service for Large {
-    fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> ReplyFuture {
-        Box::pin(std::future::ready(Reply::Response(vec![Bytes::from(vec![0; LARGE_BYTES])])))
+    fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> HandlerFuture {
+        Box::pin(std::future::ready(Handled::Response(vec![Bytes::from(vec![0; LARGE_BYTES])])))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         self.call(peer, request)
     }
 

@@ -17,12 +17,14 @@
 //! - The success reply to an EndTxn whose markers are on disk.
 
 pub(super) mod admin;
+mod dispatch;
 mod end_txn;
 mod groups;
 pub mod inbox;
 mod open_txn;
 mod operator;
 mod share;
+mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,9 +35,7 @@ use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
 use crate::engine::partition::MarkerRequest;
-use crate::engine::txn::TxnClaim;
-use crate::engine::txn::end::{EndCause, Resolution};
-use crate::engine::txn::init::InitRequest;
+use crate::engine::txn::end::Resolution;
 use crate::engine::{GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId, group};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::{Decision, Event, Events};
@@ -44,7 +44,8 @@ use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
-use end_txn::{EndRequest, Ending, WaitingRequest};
+use end_txn::{EndRequest, Ending};
+use waiting::WaitingRequest;
 
 /// The delay before a group's timer runs again after a full disk.
 const GROUP_RETRY_MS: i64 = 1_000;
@@ -70,10 +71,11 @@ impl CoordinatorSettings {
 /// The owner of the coordinator's state. It has no thread of its own: [`inbox::Inbox`] or a test calls
 /// [`turn`](Self::turn).
 ///
-/// This file has the turn and the dispatch of commands. The other methods are grouped by job:
+/// This file has the turn, and `dispatch.rs` passes each command on. The other methods are grouped by job:
 ///
 /// - `open_txn.rs`: InitProducerId, AddPartitionsToTxn, the check of a Produce without a grant, TxnOffsetCommit.
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
+/// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
 /// - `share.rs`: share groups.
@@ -488,59 +490,6 @@ impl Coordinator {
             self.events.warnings().limit_reached(limit, &name, now);
         }
         effects
-    }
-
-    fn dispatch(&mut self, to: ReplyTo, command: &Command, now: Now, effects: &mut Effects) {
-        match command {
-            Command::InitProducer { id: None, .. } => {
-                let id = self.state.allocate_producer_id();
-                effects.reply(to, Reply::Producer(Producer { id, epoch: 0 }));
-            }
-            Command::InitProducer { id: Some(id), timeout_ms, expected, .. } => {
-                let init = InitRequest { timeout_ms: *timeout_ms, expected: *expected };
-                self.init_producer(to, command, id, init, now, effects);
-            }
-            Command::Add { id, producer, addition, .. } => {
-                self.add_to_txn(to, command, TxnClaim { id, producer: *producer }, addition, now, effects);
-            }
-            Command::Verify { id, producer, part } => {
-                self.verify_partition(to, TxnClaim { id, producer: *producer }, *part, now, effects);
-            }
-            Command::Reconnected { id, producer, client } => {
-                self.record_reconnect(TxnClaim { id, producer: *producer }, client, now);
-            }
-            Command::StageOffsets(stage) => self.stage_offsets(to, command, stage, now, effects),
-            Command::EndTxn { id, producer, outcome, protocol, .. } => {
-                let requested = Resolution { outcome: *outcome, cause: EndCause::Client, protocol: *protocol };
-                self.end_txn(to, command, TxnClaim { id, producer: *producer }, requested, now, effects)
-            }
-            Command::WriteMarkers { mark, parts } => {
-                parts.iter().for_each(|(part, to)| self.write_admin_marker(*part, *to, mark, now, effects));
-            }
-            Command::Join(id, join) => effects.reply_group(self.state.join(id, join, to, &self.settings.groups, now)),
-            Command::Sync(id, sync) => effects.reply_group(self.state.sync(id, sync, to, now)),
-            Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
-            Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
-            Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
-            Command::Share(command) => self.share(to, command, now, effects),
-            Command::CommitOffsets(commit) => effects.reply_result(to, self.commit_offsets(commit, now)),
-            Command::FetchOffsets { group, member, parts, require_stable } => {
-                effects.reply(to, self.fetch_offsets(group, member.as_ref(), parts.as_deref(), *require_stable));
-            }
-            Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
-            Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),
-            Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
-            Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
-            Command::Fault(fault) => self.inject_fault(to, command, fault, now, effects),
-            Command::Query(query) => effects.reply(to, self.query(query, now)),
-            Command::ChangeAccess(by, change) => self.change_access(to, by, change, effects),
-            Command::CreateTopics(specs) => self.create_topics(to, specs, effects),
-            Command::DeleteTopics(keys) => self.delete_topics(to, keys, now, effects),
-            Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),
-            Command::ChangeConfigs { resources, validate_only } => {
-                self.change_configs(to, resources, *validate_only, effects);
-            }
-        }
     }
 
     /// Handles a step that could not be stored. A client is told to retry, and internal work is tried again later.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::end_txn::{EndRequest, OnCompletion, WaitingRequest, max_wait_ms};
+use super::end_txn::EndRequest;
+use super::waiting::{OnCompletion, WaitingRequest, max_wait_ms};
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects};
 use crate::engine::catalog::TopicPlan;
 use crate::engine::coordinator::admin_markers::AdminMarkerAction;

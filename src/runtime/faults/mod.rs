@@ -16,7 +16,7 @@ use crate::engine::catalog::TopicPlan;
 use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::{Now, Refusal, TopicId, TransactionalId};
 use crate::metrics::{FaultKind, Metrics};
-use crate::runtime::broker::{Broker, new_topic_id, unexpected_reply};
+use crate::runtime::broker::{Broker, expect_reply, new_topic_id};
 use crate::runtime::messages::{Command, Reply};
 
 /// The limit on active faults.
@@ -301,7 +301,6 @@ impl Broker {
         self.remove_faults(None).await?;
         let with_ids = declared.into_iter().map(|(name, planned)| (new_topic_id(), name, planned)).collect();
         let reset = Command::Fault(CoordinatorFault::Reset(with_ids));
-        let Reply::Reset(summary) = self.request(reset).await? else { return Err(unexpected_reply()) };
-        Ok(*summary)
+        Ok(*expect_reply!(Reply::Reset, self.request(reset).await?)?)
     }
 }

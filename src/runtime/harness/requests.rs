@@ -197,37 +197,7 @@ impl Harness {
         match self.take_reply(to) {
             Reply::Done => Ok(()),
             Reply::Refused(refusal) => Err(refusal),
-            other @ (Reply::RefusedAt(..)
-            | Reply::Producer(_)
-            | Reply::Txns(_)
-            | Reply::Group(_)
-            | Reply::Offsets(_)
-            | Reply::ConsumerHeartbeat(_)
-            | Reply::ConsumerGroups(_)
-            | Reply::Share(_)
-            | Reply::Configs(_)
-            | Reply::GroupIds(_)
-            | Reply::Groups(_)
-            | Reply::GroupList(_)
-            | Reply::Progress(_)
-            | Reply::Each(_)
-            | Reply::Created(_)
-            | Reply::Deleted(_)
-            | Reply::Grown(_)
-            | Reply::Changed(_)
-            | Reply::AclsCreated(_)
-            | Reply::AclsDeleted(_)
-            | Reply::UsersAltered(_)
-            | Reply::QuotasAltered(_)
-            | Reply::Gauges(_)
-            | Reply::FoundTxns(..)
-            | Reply::VisibleOffsets(_)
-            | Reply::Reads(_)
-            | Reply::Produced(_)
-            | Reply::Unverified
-            | Reply::Producers(_)
-            | Reply::LogStart(_)
-            | Reply::Reset(_)) => panic!("{to:?}: {other:?}"),
+            other => panic!("{to:?}: {other:?}"),
         }
     }
 

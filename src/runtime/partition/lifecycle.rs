@@ -1,23 +1,21 @@
 //! The lifecycle of a partition: opened at its first message, quarantined if it is damaged, and removed with its topic.
-//! While a partition has no owner, its messages are handled here.
+//! While a partition has no owner, its messages are handled here, with the replies of `ownerless`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::load::{PartitionSource, read_again, salvage};
+use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
 use super::published::{Availability, Published, SharedPartition};
-use super::turn::{SEALED_DAMAGED, seal_report};
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{MarkerRequest, PendingRetries};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::backup::{BackupFiles, FilesLookup};
 use crate::runtime::events::Event;
-use crate::runtime::messages::{
-    CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
-};
+use crate::runtime::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage};
 use crate::store::StoreError;
 use crate::store::error::is_failed_read;
 use crate::store::log::condemn_dir_of;
@@ -509,58 +507,4 @@ pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
         )
     };
     if outbox.iter().any(failed) { MarkerWrite::DiskFull } else { MarkerWrite::Written }
-}
-
-/// Replies for a deleted partition. It counts as sealed and needs no marker.
-pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
-    reply_without_owner(part, message, Refusal::UnknownTopicOrPartition, SealState::Gone, MarkerStatus::Gone)
-}
-
-/// Replies for a partition that cannot be opened yet. Markers fail and are retried. It counts as sealed at offset 0, so
-/// the seal of a transaction that may have written here must not come this far; see [`Lifecycle::keep_seals`].
-pub(super) fn reply_unopened(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
-    let refusal = Refusal::KafkaStorageError;
-    reply_without_owner(part, message, refusal, SealState::Durable(0), MarkerStatus::Failed(refusal))
-}
-
-/// Replies for a damaged partition. It refuses writes and counts as sealed above all its records.
-pub(super) fn reply_damaged(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
-    reply_without_owner(part, message, Refusal::KafkaStorageError, SEALED_DAMAGED, MarkerStatus::Parked)
-}
-
-fn reply_without_owner(
-    part: PartitionId,
-    message: PartitionMessage,
-    refusal: Refusal,
-    state: SealState,
-    result: MarkerStatus,
-) -> Option<Outgoing> {
-    let refused = Reply::Refused(refusal);
-    match message {
-        PartitionMessage::Append(append) => append.to.map(|to| Outgoing::Reply(to, refused)),
-        PartitionMessage::Describe(to)
-        | PartitionMessage::DeleteRecords { to, .. }
-        | PartitionMessage::AdminMarker { to, .. } => Some(Outgoing::Reply(to, refused)),
-        PartitionMessage::Trim(trim) => trim.to.map(|to| Outgoing::Reply(to, refused)),
-        PartitionMessage::LogStartStored { to, .. } | PartitionMessage::LogStartRefused { to } => {
-            to.map(|to| Outgoing::Reply(to, refused))
-        }
-        PartitionMessage::Seal { id, number, round, .. } => {
-            Some(seal_report(Sealed { id, number, round, part, state: SealState::Requested }, state))
-        }
-        PartitionMessage::WriteMarkers(requests) => {
-            let decision_ids = requests.into_iter().map(|(decision_id, _)| decision_id).collect();
-            Some(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, decision_ids, result)))
-        }
-        PartitionMessage::Grant(_)
-        | PartitionMessage::Unseal { .. }
-        | PartitionMessage::Missed(_)
-        | PartitionMessage::Configure(_)
-        | PartitionMessage::ApplyRetention
-        | PartitionMessage::Unlink
-        | PartitionMessage::Compact(_)
-        | PartitionMessage::Load
-        | PartitionMessage::Drop
-        | PartitionMessage::Close => None,
-    }
 }

@@ -7,6 +7,7 @@ mod checkpoint;
 mod compact;
 pub mod lifecycle;
 pub mod load;
+pub mod ownerless;
 pub mod published;
 mod traffic;
 mod trim;

@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::engine::{Offset, Producer};
-use crate::runtime::group_commit::{FlushQueue, Flushes};
+use crate::runtime::flush_queue::FlushQueue;
+use crate::runtime::group_commit::Flushes;
 use crate::runtime::messages::Outgoing;
 use crate::store::log::LogReader;
 

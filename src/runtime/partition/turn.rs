@@ -8,12 +8,13 @@
 //! 3. `Seal` closes the grant. `report_seals` notifies the coordinator when the transaction's batches are on disk.
 //! 4. After the decision, `write_marker` appends the marker. `finish` notifies the coordinator when it is on disk.
 
+mod failed_write;
+
 use bytes::Bytes;
 
-use super::lifecycle::{reply_damaged, reply_unopened};
 use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
-use super::{MemoryState, PartitionOwner, PartitionTurn, PendingFlush};
+use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::engine::batch::check::TimestampType;
 use crate::engine::batch::{AssignedBatch, Header, Pieces, marker};
 use crate::engine::partition::{
@@ -29,6 +30,7 @@ use crate::runtime::messages::{
 use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::log::Appended;
+use failed_write::CaughtUp;
 
 /// The interval between checks for idle producers.
 pub(super) const EXPIRY_MS: i64 = 600_000;
@@ -77,12 +79,6 @@ impl DeferredSend {
     pub(super) fn until_synced(outgoing: Outgoing) -> Self {
         Self { outgoing, until: Until::Synced }
     }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CaughtUp {
-    Yes,
-    No,
 }
 
 /// The turn and its messages.
@@ -436,128 +432,6 @@ impl PartitionOwner {
         let oldest = self.engine.open_transactions().next();
         let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
         Published::open(self.engine.log_start(), log_end, last_stable, oldest)
-    }
-}
-
-/// Failed writes.
-impl PartitionOwner {
-    /// Refuses every write of the turn and reloads the partition, because memory includes batches that the file lacks.
-    /// Every request gets a reply, even if the reload finds damage.
-    fn after_failed_write(
-        &mut self,
-        mut buffer: TurnBuffer,
-        error: &StoreError,
-        turn: &mut PartitionTurn,
-    ) -> Result<(), StoreError> {
-        self.warn("append refused", error);
-        turn.at_once.append(&mut buffer.on_failure);
-        let reloaded = self.reload();
-        for header in &buffer.sequenced {
-            self.engine.pending_retries().record(header, self.last_turn);
-        }
-        let result = match reloaded {
-            Ok(()) | Err(StoreError::Full(_) | StoreError::Busy(_)) => MarkerStatus::Failed(Refusal::KafkaStorageError),
-            Err(StoreError::Damaged(why)) => {
-                turn.damaged = Some(why);
-                MarkerStatus::Parked
-            }
-            Err(error @ StoreError::Broken(_)) => return Err(error),
-        };
-        if !buffer.decision_ids.is_empty() {
-            turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(
-                self.part,
-                buffer.decision_ids,
-                result,
-            )));
-        }
-        if turn.damaged.is_some() {
-            let seals = buffer.seals.into_iter();
-            turn.at_once.extend(seals.map(|(seal, _)| seal_report(seal, SEALED_DAMAGED)));
-            return Ok(());
-        }
-        if self.waits_for_space() {
-            self.warn("the partition refuses writes until its files can be read again", error);
-        }
-        // A seal may have covered batches of the failed write.
-        let end = self.log.next_offset();
-        buffer.seals.iter_mut().for_each(|seal| seal.1 = seal.1.min(end));
-        self.report_seals(buffer.seals, turn);
-        Ok(())
-    }
-
-    /// Retries a failed reload before a turn. If it fails again, the messages are handled here and the turn is over.
-    fn catch_up(
-        &mut self,
-        messages: &mut Vec<PartitionMessage>,
-        turn: &mut PartitionTurn,
-    ) -> Result<CaughtUp, StoreError> {
-        if self.memory == MemoryState::InSync {
-            return Ok(CaughtUp::Yes);
-        }
-        match self.reload() {
-            Ok(()) => Ok(CaughtUp::Yes),
-            Err(StoreError::Full(_) | StoreError::Busy(_)) => {
-                for message in std::mem::take(messages) {
-                    self.handle_on_full_disk(message, turn);
-                }
-                Ok(CaughtUp::No)
-            }
-            Err(StoreError::Damaged(why)) => {
-                let part = self.part;
-                let messages = std::mem::take(messages).into_iter();
-                turn.at_once = messages.filter_map(|message| reply_damaged(part, message)).collect();
-                turn.damaged = Some(why);
-                Ok(CaughtUp::No)
-            }
-            Err(error @ StoreError::Broken(_)) => Err(error),
-        }
-    }
-
-    /// Remembers grants and seals for the reload. A seal can report the log end, because the failed write was undone.
-    fn handle_on_full_disk(&mut self, message: PartitionMessage, turn: &mut PartitionTurn) {
-        match message {
-            PartitionMessage::Grant(grant) => {
-                self.grants.retain(|existing| existing.producer.id != grant.producer.id);
-                self.grants.push(grant);
-            }
-            PartitionMessage::Seal { id, producer_id, number, round } => {
-                self.sealed.insert((producer_id, number));
-                let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
-                self.report_seals(vec![(seal, self.log.next_offset())], turn);
-            }
-            PartitionMessage::Unseal { producer_id, number } => {
-                self.sealed.remove(&(producer_id, number));
-            }
-            // The new start is stored, so it can be published. The reload removes the segments below it.
-            PartitionMessage::LogStartStored { log_start, to, .. } => {
-                self.source.row.log_start = self.source.row.log_start.max(log_start);
-                self.shared.move_log_start(log_start);
-                turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
-            }
-            PartitionMessage::Configure(config) => self.configure(config),
-            PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, self.last_turn),
-            PartitionMessage::Append(append) => {
-                self.engine.pending_retries().record(&append.header, self.last_turn);
-                turn.at_once.extend(reply_unopened(self.part, PartitionMessage::Append(append)));
-            }
-            message @ (PartitionMessage::ApplyRetention
-            | PartitionMessage::DeleteRecords { .. }
-            | PartitionMessage::Trim(_)
-            | PartitionMessage::LogStartRefused { .. }
-            | PartitionMessage::Unlink
-            | PartitionMessage::Compact(_)
-            | PartitionMessage::WriteMarkers(_)
-            | PartitionMessage::AdminMarker { .. }
-            | PartitionMessage::Describe(_)
-            | PartitionMessage::Load
-            | PartitionMessage::Drop
-            | PartitionMessage::Close) => turn.at_once.extend(reply_unopened(self.part, message)),
-        }
-    }
-
-    /// Logs a storage error, with a rate limit.
-    pub(super) fn warn(&self, what: &'static str, error: &StoreError) {
-        self.settings.events.warnings().storage_error(what, self.part, error, self.last_turn);
     }
 }
 

@@ -1,7 +1,8 @@
 //! Rewrites a request of a version that the codec lacks into the version before it.
 //!
-//! Each of these versions has only swapped topic names for ids, or added flags. An id is spelled out in hex where the name
-//! was, and [`spelled_id`] turns it back. The flags are taken out.
+//! Each of these versions has only swapped topic names for ids, or added flags. The earlier version has no field for an
+//! id, so the id is written into the name field as 32 hex digits ([`id_to_name`]), and the handler reads it back from
+//! there ([`name_to_id`]). The flags are taken out.
 
 use bytes::{BufMut, Bytes};
 use uuid::Uuid;
@@ -12,7 +13,7 @@ use crate::wire::Api;
 
 const ID_BYTES: usize = 16;
 /// The length of an id in hex, which is also its compact length prefix less one.
-const SPELLED_BYTES: u8 = 32;
+const HEX_BYTES: u8 = 32;
 
 /// A body in the layout of the previous version.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,8 +40,8 @@ pub fn rewrite(api: Api, version: i16, body: &[u8]) -> Result<Earlier, Malformed
         copied = end;
         match <[u8; ID_BYTES]>::try_from(new) {
             Ok(id) => {
-                out.put_u8(SPELLED_BYTES + 1);
-                out.put_slice(spell(TopicId(id)).as_bytes());
+                out.put_u8(HEX_BYTES + 1);
+                out.put_slice(id_to_name(TopicId(id)).as_bytes());
             }
             Err(_) => flags.put_slice(new),
         }
@@ -50,11 +51,12 @@ pub fn rewrite(api: Api, version: i16, body: &[u8]) -> Result<Earlier, Malformed
     Ok(Earlier { body: out.into(), flags })
 }
 
-pub fn spell(id: TopicId) -> String {
+/// Returns the text that stands for a topic id in the name field of a rewritten request.
+pub fn id_to_name(id: TopicId) -> String {
     Uuid::from_bytes(id.0).simple().to_string()
 }
 
-/// Returns the id that a rewritten request has in the place of a name.
-pub fn spelled_id(name: &str) -> Uuid {
-    Uuid::try_parse(name).unwrap_or_default()
+/// Reverses [`id_to_name`].
+pub fn name_to_id(name: &str) -> TopicId {
+    TopicId(Uuid::try_parse(name).unwrap_or_default().into_bytes())
 }

@@ -16,7 +16,7 @@ use crate::api::Ctx;
 use crate::api::data_tests::Bench;
 use crate::api::presence::Hangup;
 use crate::api::produce::handle;
-use crate::api::service::Reply;
+use crate::api::service::Handled;
 use crate::engine::Producer;
 use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;
@@ -106,7 +106,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         Some(reply) => reply,
         None => handled.await,
     };
-    assert!(!matches!(reply, Reply::Close(_)), "{reply:?}");
+    assert!(matches!(reply, Ok(Handled::Response(_) | Handled::Nothing)), "{reply:?}");
     let is_stored = next_offset(&ctx, topic).await == 1;
     bench.running.stop().await.unwrap();
     (is_stored, socket.looks.load(Ordering::Relaxed) > 0)

@@ -1,7 +1,7 @@
-//! Awaits several futures concurrently on the caller's task.
+//! Ways to await futures on the caller's task.
 
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::Poll;
 
 enum Part<F: Future> {
@@ -10,7 +10,7 @@ enum Part<F: Future> {
 }
 
 /// Awaits all futures and returns their outputs in order. The first poll starts all of them, in order.
-pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
+pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.into_iter().map(|future| Part::Running(Box::pin(future))).collect();
     poll_fn(|context| {
         let mut running = false;
@@ -33,7 +33,7 @@ pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
 }
 
 /// Returns the output of the first future to complete.
-pub(crate) async fn first<F: Future>(futures: Vec<F>) -> F::Output {
+pub async fn first<F: Future>(futures: Vec<F>) -> F::Output {
     let mut running: Vec<Pin<Box<F>>> = futures.into_iter().map(Box::pin).collect();
     poll_fn(|context| {
         let mut ready = running.iter_mut().filter_map(|future| match future.as_mut().poll(context) {
@@ -41,6 +41,17 @@ pub(crate) async fn first<F: Future>(futures: Vec<F>) -> F::Output {
             Poll::Pending => None,
         });
         ready.next().map_or(Poll::Pending, Poll::Ready)
+    })
+    .await
+}
+
+/// Awaits `step`, and also returns whether it was not ready at once.
+pub async fn noting_wait<T>(step: impl Future<Output = T>) -> (T, bool) {
+    let (mut step, mut has_waited) = (pin!(step), false);
+    poll_fn(|context| {
+        let polled = step.as_mut().poll(context).map(|done| (done, has_waited));
+        has_waited = true;
+        polled
     })
     .await
 }

@@ -1,0 +1,75 @@
+//! The requests that wait until their transactional id's decision is complete. `end_txn.rs` replies to them then.
+
+use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects};
+use crate::engine::{Now, Outcome, Refusal, ReplyTo, TransactionalId};
+use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, Reply};
+
+/// How long a client's request waits for a decision to complete before it gets `ConcurrentTransactions`. Some clients
+/// retry that error badly, so ordinary traffic should never see it (C-27, C-28).
+pub(super) const WAIT_MS: i64 = 500;
+
+/// An operator's request waits longer, because its retry would find a newer epoch than the one it knows.
+const ADMIN_WAIT_MS: i64 = 20_000;
+
+pub(super) fn max_wait_ms(command: &Command) -> i64 {
+    if matches!(command, Command::WriteMarkers { .. } | Command::AbortTxn { .. } | Command::Fault(_)) {
+        ADMIN_WAIT_MS
+    } else {
+        WAIT_MS
+    }
+}
+
+/// A request that waits until its transactional id's decision is complete.
+#[derive(Debug)]
+pub(super) struct WaitingRequest {
+    pub(super) to: ReplyTo,
+    pub(super) on_completion: OnCompletion,
+    pub(super) until_mono_ms: i64,
+}
+
+#[derive(Debug)]
+pub(super) enum OnCompletion {
+    /// The request asked for `outcome`, and succeeds if that was the decision.
+    Succeed { outcome: Outcome, command: Command },
+    /// The request runs again.
+    Retry(Command),
+}
+
+impl Coordinator {
+    /// Makes a request wait for the id's decision to complete, and then run again.
+    pub(super) fn wait(&self, to: ReplyTo, command: &Command, id: &TransactionalId, now: Now, effects: &mut Effects) {
+        let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
+        let waiting = WaitingRequest { to, on_completion: OnCompletion::Retry(command.clone()), until_mono_ms };
+        effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
+    }
+
+    /// Sends the id's waiting requests back to the coordinator, to run again in the next turn.
+    pub(super) fn retry_waiting(&mut self, id: &TransactionalId) -> Vec<Outgoing> {
+        let again = |waiting: WaitingRequest| {
+            let (OnCompletion::Succeed { command, .. } | OnCompletion::Retry(command)) = waiting.on_completion;
+            Outgoing::Coordinator(CoordinatorMessage::Request(waiting.to, command))
+        };
+        self.waiting.remove(id).unwrap_or_default().into_iter().map(again).collect()
+    }
+
+    /// Tells the requests that have waited too long to retry.
+    pub(super) fn expire_waiting(&mut self, now: Now, turn: &mut CoordinatorTurn) {
+        self.waiting.retain(|_, all| {
+            all.retain(|waiting| {
+                let stays = waiting.until_mono_ms > now.mono_ms;
+                if !stays {
+                    let refused = Reply::Refused(Refusal::ConcurrentTransactions);
+                    turn.held.push(Outgoing::Reply(waiting.to, refused));
+                }
+                stays
+            });
+            !all.is_empty()
+        });
+    }
+
+    pub(super) fn refuse_waiters(&mut self, turn: &mut CoordinatorTurn) {
+        for waiting in std::mem::take(&mut self.waiting).into_values().flatten() {
+            turn.held.push(Outgoing::Reply(waiting.to, Reply::Refused(Refusal::NotCoordinator)));
+        }
+    }
+}
