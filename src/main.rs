@@ -115,6 +115,8 @@ fn run() -> Result<(), Failure> {
             let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
             print(backup::restore(&args.backup, &data_dir, old, args.even_damaged, &verify::damage_in))
         }
+        Command::Produce(args) => print(args.run()),
+        Command::Consume(args) => args.run().map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
         Command::Group(args) => print(args.run()),
         Command::User(args) => print(args.run()),

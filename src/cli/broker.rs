@@ -1,13 +1,16 @@
 //! Connection flags and error messages for the commands that act as Kafka clients.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use tokio::time::timeout;
 
 use super::{Credentials, values};
-use crate::client::{ClientError, Cluster};
+use crate::client::{ClientError, Cluster, PartitionName, Topic};
 use crate::config::HostPort;
+
+pub(super) type Offsets = BTreeMap<PartitionName, i64>;
 
 /// The flags that select a Kafka broker.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -31,21 +34,46 @@ impl BrokerArgs {
         &self,
         work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>,
     ) -> Result<T, String> {
-        let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| format!("no connection can be made: {error}"))?;
         // The client times out first, so that its error can name the step that it was waiting for.
-        let client_timeout = self.timeout.mul_f64(0.9);
-        let task = async {
-            let mut cluster = Cluster::connect(&bootstrap, "oncelog", client_timeout).await.map_err(connect_error)?;
-            work(&mut cluster).await
-        };
-        let result = runtime.block_on(async { timeout(self.timeout, task).await });
-        // A normal shutdown would wait for a pending DNS lookup.
-        runtime.shutdown_background();
+        let task = async { work(&mut self.connect(self.timeout.mul_f64(0.9)).await?).await };
+        let result = block_on(async { timeout(self.timeout, task).await })?;
         let at = self.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         result.unwrap_or_else(|_| Err(format!("{at} has not answered within {:?} (--timeout-s)", self.timeout)))
     }
+
+    pub(super) async fn connect(&self, request_timeout: Duration) -> Result<Cluster, String> {
+        let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
+        Cluster::connect(&bootstrap, "oncelog", request_timeout).await.map_err(connect_error)
+    }
+}
+
+/// Runs a task on this thread.
+pub(super) fn block_on<T>(task: impl Future<Output = T>) -> Result<T, String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| format!("no connection can be made: {error}"))?;
+    let result = runtime.block_on(task);
+    // A normal shutdown would wait for a pending DNS lookup.
+    runtime.shutdown_background();
+    Ok(result)
+}
+
+/// Returns the partitions with these indexes, or all if there are no indexes.
+pub(super) fn select_partitions(topic: &Topic, indexes: &[i32]) -> Result<Vec<PartitionName>, String> {
+    if let Some(index) = indexes.iter().find(|index| topic.partitions.iter().all(|one| one.index != **index)) {
+        return Err(format!("topic {:?} has no partition {index}, only {}", topic.name, topic.partitions.len()));
+    }
+    Ok(topic.parts().filter(|part| indexes.is_empty() || indexes.contains(&part.index)).collect())
+}
+
+/// Returns `offset` for each partition in `ends`, or an error if one of their logs does not reach it.
+pub(super) fn offset_in_each(offset: i64, starts: &Offsets, ends: &Offsets) -> Result<Offsets, String> {
+    let check = |(part, end): (&PartitionName, &i64)| match starts.get(part) {
+        Some(start) if !(*start..=*end).contains(&offset) => {
+            Err(format!("offset {offset} is not in {}-{}, which has {start} to {end}", part.topic, part.index))
+        }
+        Some(_) | None => Ok((part.clone(), offset)),
+    };
+    ends.iter().map(check).collect()
 }
 
 fn connect_error(failure: ClientError) -> String {

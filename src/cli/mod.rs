@@ -8,6 +8,7 @@ pub mod backup;
 mod broker;
 pub mod client_metrics;
 mod completions;
+mod consume;
 mod credentials;
 pub mod demo;
 pub mod dev_certs;
@@ -15,10 +16,13 @@ pub mod doctor;
 mod errors;
 pub mod fault;
 mod group;
+mod json_record;
+mod produce;
 pub mod repair;
 mod reset;
 mod settings;
 mod size;
+mod streaming;
 mod table;
 mod topic;
 pub mod txn;
@@ -37,12 +41,14 @@ pub use acl::{AclCommand, Acls, Rule};
 pub use backup::{Backup, Restore};
 pub use client_metrics::ClientMetrics;
 pub use completions::Completions;
+pub use consume::Consume;
 pub use credentials::Credentials;
 pub use demo::Demo;
 pub use dev_certs::DevCerts;
 pub use doctor::Doctor;
 pub use fault::{Fault, FaultCommand};
 pub use group::{Group, GroupCommand};
+pub use produce::Produce;
 pub use repair::Repair;
 pub use reset::{Reset, ResetPosition, TopicArg};
 pub use topic::{Topic, TopicCommand};
@@ -70,6 +76,10 @@ pub enum Command {
     Config,
     /// Check whether the broker at admin.bind is ready; exit 0 if it is
     Healthcheck(Credentials),
+    /// Write the lines of standard input to a topic, with or without a transaction
+    Produce(Produce),
+    /// Print the records of a topic
+    Consume(Consume),
     /// List, show, create, configure and delete topics
     Topic(Topic),
     /// List, show and delete consumer groups, and reset their offsets
@@ -109,7 +119,7 @@ pub enum Command {
 }
 
 /// The commands that act as ordinary Kafka clients and read no settings.
-const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "topic", "group", "user", "acl"];
+const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "consume", "topic", "group", "user", "acl"];
 
 /// Parses the arguments that follow the program name.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use serde::Serialize;
 
-use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain};
+use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain, offset_in_each, select_partitions};
 use super::table::{escape, json, or_dash, with_header};
 use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
@@ -123,12 +123,7 @@ impl Reset {
         let mut parts = BTreeSet::new();
         for TopicArg { topic, partitions } in &self.topics {
             let found = cluster.topic(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
-            if let Some(index) =
-                partitions.iter().find(|index| found.partitions.iter().all(|info| info.index != **index))
-            {
-                return Err(format!("topic {topic:?} has no partition {index}, only {}", found.partitions.len()));
-            }
-            parts.extend(found.parts().filter(|part| partitions.is_empty() || partitions.contains(&part.index)));
+            parts.extend(select_partitions(&found, partitions)?);
         }
         Ok(parts.into_iter().collect())
     }
@@ -147,13 +142,7 @@ impl ResetPosition {
             return Ok(starts);
         }
         if let Some(offset) = self.to_offset {
-            let outside = ends.iter().find_map(|(part, end)| {
-                let start = starts.get(part)?;
-                (!(*start..=*end).contains(&offset)).then(|| {
-                    format!("offset {offset} is not in {}-{}, which has {start} to {end}", part.topic, part.index)
-                })
-            });
-            return outside.map_or_else(|| Ok(parts.iter().map(|part| (part.clone(), offset)).collect()), Err);
+            return offset_in_each(offset, &starts, &ends);
         }
         let since = self.by_duration.map(|back| Clock::system().now().wall_ms.saturating_sub(back));
         let Some(since) = self.to_datetime.or(since) else { return Ok(ends) };

@@ -83,6 +83,8 @@ fn read(words: &[&str]) -> Result<String, String> {
                 if args.json { " json" } else { "" }
             )
         }
+        Command::Produce(args) => format!("produce {}{}", args.topic, list(&args.broker.bootstrap)),
+        Command::Consume(args) => format!("consume {}{}", args.topic, list(&args.broker.bootstrap)),
         Command::Txn(args) => txn_summary(args),
     };
     flags.config.iter().for_each(|file| write!(text, " | file {}", file.display()).unwrap());

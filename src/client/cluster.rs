@@ -273,7 +273,7 @@ const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, an
 /// earlier transaction's markers are pending, offsets wait for those markers, or the broker's disk is full.
-const fn is_retriable(code: i16) -> bool {
+pub(super) const fn is_retriable(code: i16) -> bool {
     matches!(code, UNKNOWN_TOPIC_OR_PARTITION | LEADER_NOT_AVAILABLE | 6 | 7 | 14 | 15 | 16 | 51 | 56 | 88)
 }
 

@@ -6,6 +6,8 @@ use std::time::Duration;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
+use super::cluster::is_retriable;
+
 /// The reason why a request failed, displayed as one sentence. `what` names the request, and `code` is a Kafka error
 /// code.
 #[derive(Debug, thiserror::Error)]
@@ -49,6 +51,11 @@ impl ClientError {
     /// Returns the name and number of the Kafka error, if the broker sent one.
     pub fn name(&self) -> Option<String> {
         self.code().map(name)
+    }
+
+    /// Whether the same request may succeed later, on a new connection or with a new leader or coordinator.
+    pub fn may_pass(&self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::Disconnected { .. }) || self.code().is_some_and(is_retriable)
     }
 
     /// Returns the Kafka error code, if the broker sent one.

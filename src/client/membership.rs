@@ -30,7 +30,7 @@ const PROTOCOL: &str = "roundrobin";
 /// The maximum number of join attempts while other members keep triggering rebalances.
 const MAX_JOIN_ATTEMPTS: usize = 10;
 
-const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+pub const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A consumer's membership in one generation of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub fn must_rejoin(failure: &ClientError) -> bool {
 }
 
 impl Cluster {
-    /// Joins a group whose members all subscribe to the same partitions. `earlier` is the previous membership, if any.
+    /// Joins a group and subscribes to the topics of `parts`. `earlier` is the previous membership, if any.
     pub async fn join(
         &mut self,
         group: &str,
@@ -102,9 +102,46 @@ impl Cluster {
             .with_group_id(text(group).into())
             .with_generation_id(joined.generation_id)
             .with_member_id(joined.member_id.clone())
-            .with_assignments(if leads { assign_round_robin(joined, parts)? } else { Vec::new() });
+            .with_assignments(if leads { self.assign_round_robin(joined, parts).await? } else { Vec::new() });
         let recipient = Recipient::Group(group.to_owned());
         assigned(self.call_with_retry(&recipient, 0..=3, &request, |response| response.error_code).await?.assignment)
+    }
+
+    /// Assigns each partition to one of the members that subscribe to its topic. `own` has those of this member's topics.
+    async fn assign_round_robin(
+        &mut self,
+        joined: &JoinGroupResponse,
+        own: &[PartitionName],
+    ) -> Result<Vec<SyncGroupRequestAssignment>, ClientError> {
+        let (mut parts, mut members) = (own.to_vec(), Vec::new());
+        for member in &joined.members {
+            let subscription: ConsumerProtocolSubscription = unversioned(member.metadata.clone())?;
+            for topic in &subscription.topics {
+                if parts.iter().any(|part| *part.topic == **topic) {
+                    continue;
+                }
+                // As in the Java client, a topic that is missing or denied has no partitions to assign.
+                match self.topic(topic).await {
+                    Err(refusal) if refusal.code().is_some() => {}
+                    found => parts.extend(found?.parts()),
+                }
+            }
+            members.push((&member.member_id, subscription.topics, Vec::new()));
+        }
+        for (n, part) in parts.iter().enumerate() {
+            let mut subscribers: Vec<_> =
+                members.iter_mut().filter(|(_, topics, _)| topics.iter().any(|topic| **topic == *part.topic)).collect();
+            let turn = n % subscribers.len().max(1);
+            if let Some((_, _, assigned)) = subscribers.get_mut(turn) {
+                let topic = TopicPartition::default().with_topic(text(&part.topic).into());
+                assigned.push(topic.with_partitions(vec![part.index]));
+            }
+        }
+        let assignments = members.into_iter().map(|(id, _, assigned)| {
+            let assignment = versioned(&ConsumerProtocolAssignment::default().with_assigned_partitions(assigned))?;
+            Ok(SyncGroupRequestAssignment::default().with_member_id(id.clone()).with_assignment(assignment))
+        });
+        assignments.collect()
     }
 
     pub async fn heartbeat(&mut self, member: &Membership) -> Result<(), ClientError> {
@@ -191,26 +228,6 @@ fn join_request(group: &str, id: &StrBytes, parts: &[PartitionName]) -> Result<J
         .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(text(PROTOCOL)).with_metadata(metadata)]))
 }
 
-/// Assigns the partitions round-robin.
-fn assign_round_robin(
-    response: &JoinGroupResponse,
-    parts: &[PartitionName],
-) -> Result<Vec<SyncGroupRequestAssignment>, ClientError> {
-    let count = response.members.len().max(1);
-    let mut assignments = Vec::new();
-    for (position, member) in response.members.iter().enumerate() {
-        let assigned = parts.iter().enumerate().filter(|(n, _)| n % count == position).map(|(_, part)| part);
-        let assigned = assigned.map(|part| {
-            TopicPartition::default().with_topic(text(&part.topic).into()).with_partitions(vec![part.index])
-        });
-        let assignment =
-            versioned(&ConsumerProtocolAssignment::default().with_assigned_partitions(assigned.collect()))?;
-        let assignment = SyncGroupRequestAssignment::default().with_assignment(assignment);
-        assignments.push(assignment.with_member_id(member.member_id.clone()));
-    }
-    Ok(assignments)
-}
-
 /// Encodes a consumer protocol message in version 0, prefixed with that version.
 fn versioned(message: &impl Encodable) -> Result<Bytes, ClientError> {
     let mut bytes = BytesMut::new();
@@ -219,14 +236,19 @@ fn versioned(message: &impl Encodable) -> Result<Bytes, ClientError> {
     Ok(bytes.freeze())
 }
 
-/// Decodes the assignment that the group's leader wrote.
-pub(super) fn assigned(mut bytes: Bytes) -> Result<Vec<PartitionName>, ClientError> {
+/// Decodes the fields of version 0, with which every version of a consumer protocol message begins.
+fn unversioned<M: Decodable>(mut bytes: Bytes) -> Result<M, ClientError> {
     let malformed = |why: String| ClientError::protocol("SyncGroup", why);
+    bytes.try_get_i16().map_err(|error| malformed(error.to_string()))?;
+    M::decode(&mut bytes, 0).map_err(|error| malformed(error.to_string()))
+}
+
+/// Decodes the assignment that the group's leader wrote.
+pub(super) fn assigned(bytes: Bytes) -> Result<Vec<PartitionName>, ClientError> {
     if bytes.is_empty() {
         return Ok(Vec::new());
     }
-    bytes.try_get_i16().map_err(|error| malformed(error.to_string()))?;
-    let decoded = ConsumerProtocolAssignment::decode(&mut bytes, 0).map_err(|error| malformed(error.to_string()))?;
+    let decoded: ConsumerProtocolAssignment = unversioned(bytes)?;
     let parts = decoded
         .assigned_partitions
         .iter()

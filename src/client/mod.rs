@@ -22,7 +22,7 @@ mod topics;
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
 pub use error::ClientError;
 pub use groups::{GroupDetails, GroupOverview, MemberDetails};
-pub use membership::{Membership, must_rejoin};
+pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};
 pub use partitioner::partition_for;
 pub use producer::Producer;
 pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions};

@@ -196,6 +196,11 @@ impl Producer {
         self.cluster.call_with_retry(&recipient, 3..=3, &request, code).await.map(drop)
     }
 
+    /// Whether a partition has been added since the last transaction ended.
+    pub fn is_in_transaction(&self) -> bool {
+        !self.added.is_empty()
+    }
+
     /// Commits or aborts the transaction.
     pub async fn end(&mut self, commit: bool) -> Result<(), ClientError> {
         let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);

@@ -11,7 +11,8 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
 use crate::engine::Outcome;
-use crate::engine::batch::marker;
+use crate::engine::batch::contents::{Contents, StoredRecord};
+use crate::engine::batch::{RecordsError, marker};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
@@ -34,14 +35,57 @@ pub enum OffsetSpec {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionRead {
     pub part: PartitionName,
+    /// The offset that was asked for.
+    pub from: i64,
     /// The offset for the next fetch.
     pub next: i64,
     /// The high watermark, or the last stable offset for `read_committed`.
     pub end: i64,
     /// The number of records that a consumer receives.
     pub visible: u64,
-    /// The offsets and values of the visible records in uncompressed batches.
-    pub values: Vec<(i64, String)>,
+    /// The visible batches as they were fetched. The first may begin before `from`.
+    batches: Vec<Bytes>,
+}
+
+/// The limit on the records of one batch after decompression.
+const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
+
+impl PartitionRead {
+    /// Decompresses the visible batches, one at a time.
+    pub fn batches(&self) -> impl Iterator<Item = Result<Contents<'_>, ClientError>> {
+        self.batches.iter().map(|batch| Contents::of(batch, MAX_DECOMPRESSED_BYTES).map_err(unreadable))
+    }
+
+    /// Returns the records of one of [`Self::batches`], without those before the offset that was asked for.
+    pub fn records<'a>(&self, batch: &'a Contents<'_>) -> impl Iterator<Item = Result<StoredRecord<'a>, ClientError>> {
+        let is_early = |record: &StoredRecord<'_>| record.offset < self.from;
+        batch
+            .records()
+            .map(|record| record.map_err(unreadable))
+            .skip_while(move |record| record.as_ref().is_ok_and(is_early))
+    }
+
+    /// Returns the offsets of the visible records, with their values as text.
+    pub fn values(&self) -> Result<Vec<(i64, String)>, ClientError> {
+        let mut values = Vec::new();
+        for batch in self.batches() {
+            for record in self.records(&batch?) {
+                let StoredRecord { offset, value, .. } = record?;
+                values.push((offset, String::from_utf8_lossy(value.unwrap_or_default()).into_owned()));
+            }
+        }
+        Ok(values)
+    }
+}
+
+fn unreadable(error: RecordsError) -> ClientError {
+    let why = match error {
+        RecordsError::UnknownCodec => "a batch has an unknown compression codec".to_owned(),
+        RecordsError::Compression => "a batch cannot be decompressed".to_owned(),
+        RecordsError::OverBudget => format!("a batch decompresses to more than {} MiB", MAX_DECOMPRESSED_BYTES >> 20),
+        RecordsError::Record => "a record goes beyond its batch".to_owned(),
+    };
+    ClientError::protocol("Fetch", why)
 }
 
 /// The id and the epoch of a fetch session.
@@ -173,7 +217,8 @@ impl Cluster {
             Isolation::ReadUncommitted => partition.high_watermark,
             Isolation::ReadCommitted => partition.last_stable_offset,
         };
-        let mut read = PartitionRead { part: part.clone(), next: offset, end, visible: 0, values: Vec::new() };
+        let mut read =
+            PartitionRead { part: part.clone(), from: offset, next: offset, end, visible: 0, batches: Vec::new() };
         collect_visible(partition, isolation, &mut read).map_err(|why| ClientError::protocol("Fetch", why))?;
         Ok(Some(read))
     }
@@ -217,7 +262,6 @@ fn collect_visible(
     let mut begins = begins.into_iter().peekable();
     let mut aborting = BTreeSet::new();
     let mut bytes: Bytes = partition.records.clone().unwrap_or_default();
-    let from = read.next;
     while let Some((header, batch)) = records::next(&mut bytes)? {
         while let Some((_, producer)) = begins.next_if(|(first, _)| *first <= header.last_offset()) {
             aborting.insert(producer);
@@ -234,11 +278,10 @@ fn collect_visible(
             continue;
         }
         // The broker returns whole batches, so the first one may start before the fetch offset.
-        let new = header.next_offset().saturating_sub(from.max(header.base_offset));
+        let new = header.next_offset().saturating_sub(read.from.max(header.base_offset));
         let count = new.min(i64::from(header.count));
         read.visible = read.visible.saturating_add(u64::try_from(count).unwrap_or(0));
-        let values = records::values(&header, &batch)?;
-        read.values.extend(values.into_iter().filter(|(offset, _)| *offset >= from));
+        read.batches.push(batch);
     }
     Ok(())
 }

@@ -1,14 +1,17 @@
 //! Requests that describe topics: partitions, settings, offsets and sizes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{
-    BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, ListOffsetsRequest, ListOffsetsResponse,
+    BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, ListOffsetsRequest, ListOffsetsResponse, MetadataRequest,
 };
+use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
@@ -53,6 +56,9 @@ pub enum SettingOrigin {
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
+/// Kafka reports a topic that it is creating like one that it will not create, so only time tells them apart.
+const CREATION_WAIT: Duration = Duration::from_secs(2);
+
 impl Cluster {
     /// Returns the cluster id, which stays the same as long as the cluster's data exists.
     pub async fn id(&mut self) -> Result<String, ClientError> {
@@ -74,6 +80,20 @@ impl Cluster {
             response.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
         ClientError::check_code("Metadata", metadata.error_code, None)?;
         Ok(topic(metadata))
+    }
+
+    /// Works like [`Self::topic`], but lets the broker create a missing topic, as producers do.
+    pub async fn topic_to_write(&mut self, name: &str) -> Result<Topic, ClientError> {
+        let named = MetadataRequestTopic::default().with_name(Some(text(name).into()));
+        let request = MetadataRequest::default().with_topics(Some(vec![named])).with_allow_auto_topic_creation(true);
+        self.call(&Recipient::AnyBroker, 4..=9, &request).await?;
+        let deadline = Instant::now() + CREATION_WAIT;
+        loop {
+            match self.topic(name).await {
+                Err(failure) if failure.may_pass() && Instant::now() < deadline => sleep(CREATION_WAIT / 20).await,
+                found => return found,
+            }
+        }
     }
 
     /// Returns all settings of a topic, sorted by name.

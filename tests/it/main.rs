@@ -36,6 +36,7 @@ mod names;
 mod operators;
 mod oracle;
 mod process;
+mod produce_consume;
 mod quotas;
 mod recovery;
 mod recreated;

@@ -125,7 +125,7 @@ async fn read_all(cluster: &mut Cluster, part: &PartitionName, isolation: Isolat
     while let Some(next) = from.get_mut(part).filter(|next| **next < end) {
         let at = *next;
         for read in cluster.read(&from, isolation, Duration::from_secs(1)).await? {
-            values.extend(read.values.into_iter().map(|(_, value)| value));
+            values.extend(read.values()?.into_iter().map(|(_, value)| value));
             from.insert(part.clone(), read.next);
         }
         if from.get(part) == Some(&at) {

@@ -47,9 +47,9 @@ fn visible(pieces: &[Piece], aborted: &[(i64, i64)], isolation: Isolation, from:
         .with_records(Some(log(pieces)))
         .with_aborted_transactions(Some(aborted.iter().map(transaction).collect()));
     let mut read =
-        PartitionRead { part: PartitionName::new("t", 0), next: from, end: 0, visible: 0, values: Vec::new() };
+        PartitionRead { part: PartitionName::new("t", 0), from, next: from, end: 0, visible: 0, batches: Vec::new() };
     collect_visible(&partition, isolation, &mut read).unwrap();
-    (read.next, read.visible, read.values.into_iter().map(|(_, value)| value).collect())
+    (read.next, read.visible, read.values().unwrap().into_iter().map(|(_, value)| value).collect())
 }
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;

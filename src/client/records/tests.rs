@@ -1,7 +1,8 @@
 use super::*;
-use crate::engine::batch::CodecBudget;
 use crate::engine::batch::check::{self, Keys, Rules, TimestampType};
+use crate::engine::batch::contents::Contents;
 use crate::engine::batch::samples::{self, Entry};
+use crate::engine::batch::{CodecBudget, RecordsError};
 
 const RULES: Rules = Rules {
     max_message_bytes: 1 << 20,
@@ -19,6 +20,11 @@ fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> Bat
     Batch { producer, transactional, wall_ms: RULES.now_wall_ms, records }
 }
 
+fn values(batch: &[u8]) -> Result<Vec<(i64, String)>, RecordsError> {
+    let text = |value: Option<&[u8]>| String::from_utf8(value.unwrap_or_default().to_vec()).unwrap();
+    Contents::of(batch, usize::MAX)?.records().map(|record| record.map(|one| (one.offset, text(one.value)))).collect()
+}
+
 /// The broker's validation accepts the client's batches and decodes the same fields.
 #[test]
 fn encoded_batches_pass_the_brokers_validation() {
@@ -34,7 +40,7 @@ fn encoded_batches_pass_the_brokers_validation() {
         assert_eq!(header.is_transactional(), transactional);
         let (read, whole) = next(&mut bytes).unwrap().unwrap();
         let want: Vec<(i64, String)> = (0..).zip(values.iter().map(|value| (*value).to_owned())).collect();
-        assert_eq!((read, super::values(&read, &whole).unwrap()), (header, want));
+        assert_eq!((read, self::values(&whole).unwrap()), (header, want));
         assert_eq!(next(&mut bytes), Ok(None), "nothing is left");
     }
 }
@@ -49,8 +55,8 @@ fn other_producers_records_are_read() {
     let mut header = samples::header(2);
     header.base_offset = 40;
     let mut bytes = Bytes::from(samples::assemble(&header, &samples::encode(&entries)));
-    let (header, whole) = next(&mut bytes).unwrap().unwrap();
-    assert_eq!(values(&header, &whole), Ok(vec![(40, "one".to_owned()), (41, String::new())]));
+    let (_, whole) = next(&mut bytes).unwrap().unwrap();
+    assert_eq!(values(&whole), Ok(vec![(40, "one".to_owned()), (41, String::new())]));
 }
 
 #[test]
@@ -72,6 +78,6 @@ fn malformed_batches_are_refused() {
     }
     let payload = samples::encode(&[Entry { value: Some(b"v".to_vec()), ..Entry::default() }]);
     let mut bytes = Bytes::from(samples::assemble(&samples::header(i32::MAX), &payload));
-    let (header, whole) = next(&mut bytes).unwrap().unwrap();
-    assert!(values(&header, &whole).is_err(), "more records are counted than are there");
+    let (_, whole) = next(&mut bytes).unwrap().unwrap();
+    assert!(values(&whole).is_err(), "more records are counted than are there");
 }

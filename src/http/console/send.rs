@@ -104,8 +104,8 @@ impl Console {
 
     async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
         let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
-        let headers = new.headers.into_iter().map(|header| (header.name, bytes(header.value))).collect();
-        let record = Record { key: bytes(new.key), value: bytes(new.value), headers };
+        let headers = new.headers.into_iter().map(|header| (header.name.into(), bytes(header.value))).collect();
+        let record = Record { key: bytes(new.key), value: bytes(new.value), headers, timestamp_ms: None };
         let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;

@@ -64,7 +64,7 @@ async fn read(
             reads => reads?,
         };
         for fetched in reads {
-            for (offset, value) in &fetched.values {
+            for (offset, value) in &fetched.values()? {
                 // Other applications may write to this topic too.
                 if let Ok(tag) = serde_json::from_str::<TxnTag>(value) {
                     checker.add(index, start, *offset, &tag);

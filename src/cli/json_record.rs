@@ -1,0 +1,85 @@
+//! A record as one line of JSON, which `oncelog consume` prints and `oncelog produce` reads.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde::{Deserialize, Serialize};
+
+use crate::client::{PartitionName, Record};
+use crate::engine::batch::contents::StoredRecord;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
+struct JsonRecord {
+    // These three say where a record was read. They do not decide where it is written.
+    topic: Option<String>,
+    partition: Option<i32>,
+    offset: Option<i64>,
+    timestamp_unix_ms: Option<i64>,
+    key: Option<Payload>,
+    /// It must be present, so that no record becomes a tombstone by an oversight.
+    #[serde(deserialize_with = "Option::deserialize")]
+    value: Option<Payload>,
+    /// A list, because names may repeat.
+    #[serde(default)]
+    headers: Vec<Header>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object such as {\"name\":\"n\",\"value\":\"v\"}")]
+struct Header {
+    name: Payload,
+    value: Option<Payload>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields, expecting = "a key, value or header must be a string or {\"base64\":\"…\"}")]
+enum Payload {
+    Text(String),
+    Binary { base64: String },
+}
+
+impl Payload {
+    fn of(bytes: &[u8]) -> Self {
+        match str::from_utf8(bytes) {
+            Ok(text) => Self::Text(text.to_owned()),
+            Err(_) => Self::Binary { base64: BASE64_STANDARD.encode(bytes) },
+        }
+    }
+
+    fn into_bytes(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Text(text) => Ok(text.into_bytes()),
+            Self::Binary { base64 } => BASE64_STANDARD.decode(base64).map_err(|error| format!("bad base64: {error}")),
+        }
+    }
+}
+
+/// Appends the record to `out`, without a line break.
+pub(super) fn write(part: &PartitionName, record: &StoredRecord<'_>, out: &mut Vec<u8>) -> serde_json::Result<()> {
+    let header =
+        |(name, value): (&[u8], Option<&[u8]>)| Header { name: Payload::of(name), value: value.map(Payload::of) };
+    let record = JsonRecord {
+        topic: Some(part.topic.to_string()),
+        partition: Some(part.index),
+        offset: Some(record.offset),
+        timestamp_unix_ms: Some(record.timestamp),
+        key: record.key.map(Payload::of),
+        value: record.value.map(Payload::of),
+        headers: record.headers().map(header).collect(),
+    };
+    serde_json::to_writer(out, &record)
+}
+
+pub(super) fn read(line: &[u8]) -> Result<Record, String> {
+    // The caller names the line of the input, and the parser knows only this one.
+    let explain = |error: serde_json::Error| error.to_string().replace(" at line 1 column ", " at column ");
+    let JsonRecord { timestamp_unix_ms, key, value, headers, .. } = serde_json::from_slice(line).map_err(explain)?;
+    // Kafka writes -1 for a record without a timestamp.
+    if timestamp_unix_ms.is_some_and(|timestamp| timestamp < -1) {
+        return Err("timestamp_unix_ms is negative".to_owned());
+    }
+    let bytes = |payload: Option<Payload>| payload.map(Payload::into_bytes).transpose();
+    let header = |Header { name, value }| Ok((name.into_bytes()?, bytes(value)?));
+    let headers = headers.into_iter().map(header).collect::<Result<_, String>>()?;
+    Ok(Record { key: bytes(key)?, value: bytes(value)?, headers, timestamp_ms: timestamp_unix_ms })
+}

@@ -1,0 +1,205 @@
+//! `oncelog produce`: writes standard input to a topic, on any Kafka broker.
+
+mod input;
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::RecvTimeoutError;
+use std::time::Duration;
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+
+use super::broker::{BrokerArgs, block_on, explain, select_partitions};
+use super::streaming::{Interrupt, retrying};
+use super::table::escape;
+use super::values;
+use crate::client::{ClientError, PartitionName, Producer, Record, partition_for};
+use crate::clock::Clock;
+use input::{Input, LineFormat};
+
+/// How often a wait for input looks for a signal.
+const SIGNAL_CHECK: Duration = Duration::from_millis(100);
+
+const REQUEST_TIMED_OUT: i16 = 7;
+const MESSAGE_TOO_LARGE: i16 = 10;
+const RECORD_LIST_TOO_LARGE: i16 = 18;
+const NOT_ENOUGH_REPLICAS_AFTER_APPEND: i16 = 20;
+const INVALID_PRODUCER_EPOCH: i16 = 47;
+const PRODUCER_FENCED: i16 = 90;
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Produce {
+    /// The topic, which is created if it is missing and the broker creates topics on demand
+    #[arg(value_name = "TOPIC")]
+    pub topic: String,
+    #[command(flatten)]
+    format: LineFormat,
+    /// Write to this partition (default: by the key, as the Java client does)
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: Option<i32>,
+    /// Write all records in one transaction, which is committed at the end of the input
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    transactional_id: Option<String>,
+    /// Abort the transaction at the end of the input
+    #[arg(long, requires = "transactional_id")]
+    abort: bool,
+    /// The broker aborts the transaction N seconds after its first record
+    #[arg(long = "transaction-timeout-s", value_name = "N", default_value = "60", requires = "transactional_id")]
+    #[arg(value_parser = values::seconds)]
+    transaction_timeout: Duration,
+    #[command(flatten)]
+    pub broker: BrokerArgs,
+}
+
+impl Produce {
+    /// Runs the command and returns its output.
+    pub fn run(&self) -> Result<String, String> {
+        block_on(async {
+            let mut writer = self.connect().await?;
+            let copied = writer.copy_input().await;
+            if self.transactional_id.is_some() { writer.end_transaction(copied).await } else { writer.report(copied) }
+        })?
+    }
+
+    async fn connect(&self) -> Result<Writer<'_>, String> {
+        let mut cluster = self.broker.connect(self.broker.timeout).await?;
+        let topic = cluster.topic_to_write(&self.topic).await.map_err(|failure| self.explain(&failure))?;
+        select_partitions(&topic, self.partition.as_slice())?;
+        let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        let timeout_ms = i32::try_from(self.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
+        let producer = match &self.transactional_id {
+            Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
+            None => Producer::idempotent(cluster).await,
+        };
+        let producer = producer.map_err(|failure| failure.to_string())?;
+        let keyless = partition_for(&Clock::system().now().wall_ms.to_be_bytes(), partitions);
+        Ok(Writer { args: self, producer, partitions, keyless, written: 0, in_doubt: 0 })
+    }
+
+    fn explain(&self, failure: &ClientError) -> String {
+        if is_fenced(failure) && self.transactional_id.is_some() {
+            let causes = "it has outlasted --transaction-timeout-s, or another producer or an operator has ended it";
+            format!("the transaction is over, because {causes}: {failure}")
+        } else if is_too_large(failure) {
+            format!("a record is too large for topic {:?}: {failure}", self.topic)
+        } else {
+            explain("topic", &self.topic, failure)
+        }
+    }
+}
+
+struct Writer<'a> {
+    args: &'a Produce,
+    /// It is idempotent, so a batch that is sent again is stored once.
+    producer: Producer,
+    partitions: i32,
+    /// The partition of all records without a key, so that they keep their order.
+    keyless: i32,
+    /// The records that the broker has acknowledged.
+    written: usize,
+    /// The records of a failed batch that the broker may have stored.
+    in_doubt: usize,
+}
+
+impl Writer<'_> {
+    /// Writes records until the input ends.
+    async fn copy_input(&mut self) -> Result<(), String> {
+        let interrupt = Interrupt::default();
+        interrupt.catch()?;
+        let input = input::spawn(self.args.format.clone())?;
+        loop {
+            // The runtime has no other task, so this may block.
+            let next = input.recv_timeout(SIGNAL_CHECK);
+            // Ctrl-C also ends the program that writes the input. That end must not commit the transaction.
+            if interrupt.has_come() {
+                return Err("interrupted".to_owned());
+            }
+            match next {
+                Ok(Input::Records(records)) => self.write(records).await.map_err(|why| self.args.explain(&why))?,
+                Ok(Input::End(result)) => return result,
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Err("standard input is no longer read".to_owned()),
+            }
+        }
+    }
+
+    async fn write(&mut self, records: Vec<Record>) -> Result<(), ClientError> {
+        let mut batches: BTreeMap<i32, Vec<Record>> = BTreeMap::new();
+        for record in records {
+            let by_key = || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.partitions));
+            batches.entry(self.args.partition.unwrap_or_else(by_key)).or_default().push(record);
+        }
+        for (index, batch) in batches {
+            let part = PartitionName::new(&self.args.topic, index);
+            let mut unsent = vec![batch.as_slice()];
+            while let Some(records) = unsent.pop() {
+                match self.send(&part, records).await {
+                    // The topic's limit applies to a batch, so its halves may fit.
+                    Err(failure) if is_too_large(&failure) && records.len() > 1 => {
+                        let (first, second) = records.split_at(records.len() / 2);
+                        unsent.extend([second, first]);
+                    }
+                    sent => sent?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, part: &PartitionName, records: &[Record]) -> Result<(), ClientError> {
+        retrying(self.args.broker.timeout, async || {
+            let sent = self.producer.send(part, records.to_vec()).await;
+            if let Err(failure) = &sent
+                && matches!(failure.code(), None | Some(REQUEST_TIMED_OUT | NOT_ENOUGH_REPLICAS_AFTER_APPEND))
+            {
+                self.in_doubt = records.len();
+            }
+            sent
+        })
+        .await?;
+        (self.written, self.in_doubt) = (self.written + records.len(), 0);
+        Ok(())
+    }
+
+    /// Says what a run without a transaction has written.
+    fn report(&self, copied: Result<(), String>) -> Result<String, String> {
+        match (copied, self.in_doubt) {
+            (Ok(()), _) => Ok(format!("{}\n", self.summary("wrote"))),
+            (Err(why), 0) => Err(format!("{why}; {}", self.summary("wrote"))),
+            (Err(why), more) => Err(format!("{why}; {}, and perhaps {more} more", self.summary("wrote"))),
+        }
+    }
+
+    /// Commits the transaction if the whole input is written and `--abort` is not set. Otherwise it aborts.
+    async fn end_transaction(&mut self, copied: Result<(), String>) -> Result<String, String> {
+        let commits = copied.is_ok() && !self.args.abort;
+        // Brokers refuse to end a transaction that has no partition.
+        let ended = if self.producer.is_in_transaction() {
+            retrying(self.args.broker.timeout, async || self.producer.end(commits).await).await
+        } else {
+            Ok(())
+        };
+        let unconfirmed = |failure| format!("nothing is committed, but the abort has failed: {failure}");
+        match (copied, ended) {
+            (Ok(()), Ok(())) => Ok(format!("{}\n", self.summary(if commits { "committed" } else { "aborted" }))),
+            (Ok(()), Err(failure)) if is_fenced(&failure) => Err(self.args.explain(&failure)),
+            (Ok(()), Err(failure)) if commits => Err(format!("the commit may or may not have succeeded: {failure}")),
+            (Ok(()), Err(failure)) => Err(unconfirmed(failure)),
+            (Err(why), Err(failure)) if !is_fenced(&failure) => Err(format!("{why}; {}", unconfirmed(failure))),
+            (Err(why), Ok(()) | Err(_)) => Err(format!("{why}; the transaction is aborted")),
+        }
+    }
+
+    fn summary(&self, verb: &str) -> String {
+        let noun = if self.written == 1 { "record" } else { "records" };
+        format!("{verb} {} {noun} in topic {}", self.written, escape(&self.args.topic))
+    }
+}
+
+fn is_fenced(failure: &ClientError) -> bool {
+    matches!(failure.code(), Some(INVALID_PRODUCER_EPOCH | PRODUCER_FENCED))
+}
+
+fn is_too_large(failure: &ClientError) -> bool {
+    matches!(failure.code(), Some(MESSAGE_TOO_LARGE | RECORD_LIST_TOO_LARGE))
+}

@@ -1,0 +1,50 @@
+//! What `oncelog produce` and `oncelog consume` need because they may run for a long time.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::flag;
+use tokio::time::{Instant, sleep};
+
+use crate::client::ClientError;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// The exit code that shells report for a program that Ctrl-C has ended.
+const INTERRUPTED: i32 = 130;
+
+/// Whether Ctrl-C or SIGTERM has asked the command to stop.
+#[derive(Default)]
+pub(super) struct Interrupt(Arc<AtomicBool>);
+
+impl Interrupt {
+    /// Catches both signals from now on. A second Ctrl-C ends the process at once.
+    pub(super) fn catch(&self) -> Result<(), String> {
+        flag::register_conditional_shutdown(SIGINT, INTERRUPTED, Arc::clone(&self.0))
+            .and_then(|_| flag::register(SIGINT, Arc::clone(&self.0)))
+            .and_then(|_| flag::register(SIGTERM, Arc::clone(&self.0)))
+            .map(drop)
+            .map_err(|error| format!("cannot register signal handlers: {error}"))
+    }
+
+    pub(super) fn has_come(&self) -> bool {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+/// Repeats a request for up to `timeout` while its failure may pass, as when a broker restarts or has closed an idle
+/// connection. It must be safe to send the request twice.
+pub(super) async fn retrying<T>(
+    timeout: Duration,
+    mut request: impl AsyncFnMut() -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        match request().await {
+            Err(failure) if failure.may_pass() && Instant::now() < deadline => sleep(RETRY_PAUSE).await,
+            result => return result,
+        }
+    }
+}

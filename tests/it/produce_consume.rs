@@ -1,0 +1,249 @@
+//! Runs `oncelog produce` and `oncelog consume` against a broker.
+
+use std::io::{BufRead, BufReader, ErrorKind, Write, pipe};
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use crate::broker::TestBroker;
+use crate::commands::told;
+use crate::process::child::eventually;
+use crate::process::oncelog;
+use crate::raw::batch::{Batch, Codec};
+
+/// A command line, its input, its exit code, and then its whole output or a part of its error.
+type Step<'a> = (&'a str, &'a str, i32, &'a str);
+
+fn command(broker: &TestBroker, line: &str) -> Command {
+    let mut command = oncelog(broker.dir().path());
+    command.args(line.split(' ')).arg(format!("--bootstrap={}", broker.address()));
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
+    let mut child = command(broker, line).spawn().unwrap();
+    // A command that fails does not read all of its input.
+    if let Err(error) = child.stdin.as_mut().unwrap().write_all(input.as_bytes()) {
+        assert_eq!(error.kind(), ErrorKind::BrokenPipe, "{line}");
+    }
+    child
+}
+
+/// Ends the input, and returns the exit code with the output, or with the error if the command failed.
+fn finish(child: Child) -> (i32, String) {
+    let said = child.wait_with_output().unwrap();
+    let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
+    assert_eq!(String::from_utf8_lossy(&other), "");
+    (said.status.code().unwrap(), String::from_utf8(text).unwrap())
+}
+
+fn play(broker: &TestBroker, steps: &[Step<'_>]) {
+    for (line, input, code, expected) in steps {
+        let (ended, text) = finish(start(broker, line, input));
+        let is_expected = if *code == 0 { text == *expected } else { text.contains(expected) };
+        assert!(ended == *code && is_expected, "{line}: exit code {ended}, {text:?}");
+    }
+}
+
+fn signal(child: &Child, signal: Signal) {
+    kill_process(Pid::from_child(child), signal).unwrap();
+}
+
+fn json_lines(text: &str) -> Vec<Value> {
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[test]
+fn a_transaction_is_visible_only_if_it_commits() {
+    let steps = [
+        ("produce t --transactional-id a", "hello\n", 0, "committed 1 record in topic t\n"),
+        ("consume t", "", 0, "hello\n"),
+        ("produce t --transactional-id a --abort", "x\ny", 0, "aborted 2 records in topic t\n"),
+        ("produce t --transactional-id a", "", 0, "committed 0 records in topic t\n"),
+        (
+            "produce t --transactional-id a --key-separator :",
+            "k:z\nbad\nk:never\n",
+            1,
+            "line 2: it lacks the key separator \":\"; the transaction is aborted",
+        ),
+        ("consume t", "", 0, "hello\n"),
+        ("consume t --isolation read_uncommitted", "", 0, "hello\nx\ny\nz\n"),
+        ("produce t --abort", "", 2, "--transactional-id"),
+        ("produce t --transactional-id a --transaction-timeout-s 999999", "", 1, "INVALID_TRANSACTION_TIMEOUT"),
+    ];
+    play(&TestBroker::start(), &steps);
+}
+
+#[test]
+fn reading_starts_and_stops_where_it_is_told() {
+    let timed = "{\"value\":\"a\",\"timestamp_unix_ms\":1000}\n\n{\"value\":\"b\",\"timestamp_unix_ms\":3000}\n";
+    let steps = [
+        ("topic create t --partitions 2 --config retention.ms=-1", "", 0, "topic t is created\n"),
+        ("consume t", "", 0, ""),
+        ("produce t --partition 0 --json", timed, 0, "wrote 2 records in topic t\n"),
+        ("produce t --partition 0 --key-separator =>", "k=>c=>d\n", 0, "wrote 1 record in topic t\n"),
+        ("produce t --partition 1 --key q", "\n", 0, "wrote 1 record in topic t\n"),
+        ("consume t --key-separator :", "", 0, ":a\n:b\nk:c=>d\nq:\n"),
+        ("consume t --partition 0 --from 1", "", 0, "b\nc=>d\n"),
+        ("consume t --partition 0 --from 3", "", 0, ""),
+        ("consume t --partition 0 --from 1970-01-01T00:00:02Z", "", 0, "b\nc=>d\n"),
+        ("consume t --from 2999-01-01T00:00:00Z", "", 0, ""),
+        ("consume t --from end", "", 0, ""),
+        ("consume t --follow --max-records 1", "", 0, "a\n"),
+        ("consume t --from 2", "", 1, "offset 2 is not in t-1, which has 0 to 1"),
+        ("consume t --from soon", "", 2, "an offset, beginning or end"),
+        ("consume t --partition 2", "", 1, "topic \"t\" has no partition 2, only 2"),
+        ("produce t --partition 2", "x\n", 1, "topic \"t\" has no partition 2, only 2"),
+        ("consume nosuch", "", 1, "there is no topic \"nosuch\""),
+        ("produce nosuch", "x\n", 1, "there is no topic \"nosuch\""),
+    ];
+    play(&TestBroker::with(|config| config.topics.auto_create = false), &steps);
+}
+
+#[test]
+fn a_failure_says_how_many_records_were_written() {
+    let (many, large) = (format!("{}\n", "x".repeat(99)).repeat(50), format!("ok\n{}\nnever\n", "x".repeat(2000)));
+    let endless = format!("ok\n{}", "x".repeat(17 << 20));
+    let steps = [
+        ("topic create t --config max.message.bytes=1000", "", 0, "topic t is created\n"),
+        ("produce t", &many, 0, "wrote 50 records in topic t\n"),
+        ("consume t", "", 0, &many),
+        ("produce t", &large, 1, "MESSAGE_TOO_LARGE (10); wrote 1 record in topic t\n"),
+        ("produce t", &endless, 1, "line 2: it is longer than 16 MiB; wrote 1 record in topic t\n"),
+        ("produce t --json", "{\"value\":\"ok\"}\n{\"value\"", 1, "at column 8; wrote 1 record in topic t\n"),
+        ("produce t --json", "{\"key\":\"k\"}", 1, "line 1: missing field `value`"),
+        ("produce t --json", "{\"value\":\"v\",\"kye\":\"k\"}", 1, "line 1: unknown field `kye`"),
+        ("produce t --json", "{\"value\":7}", 1, "must be a string or"),
+        ("produce t --json", "{\"value\":{\"base64\":\"!\"}}", 1, "line 1: bad base64"),
+        ("consume t --from 50", "", 0, "ok\nok\nok\n"),
+    ];
+    play(&TestBroker::start(), &steps);
+}
+
+#[test]
+fn json_is_copied_without_loss() {
+    let broker = TestBroker::start();
+    let binary = json!({"base64": "/wA="});
+    let twice = json!([{"name": "h", "value": "1"}, {"name": "h", "value": null}, {"name": "b", "value": binary}]);
+    let rows = [
+        (json!(null), json!("two\nlines, ü, \u{0}"), json!([]), 1_700_000_000_000_i64),
+        (json!(""), json!(null), twice, 5),
+        (binary.clone(), binary, json!([]), 1_700_000_000_001),
+    ];
+    let records = |topic: &str| -> Vec<Value> {
+        let record = |(offset, (key, value, headers, time)): (u8, &(Value, Value, Value, i64))| {
+            json!({
+                "topic": topic, "partition": 0, "offset": offset, "timestamp_unix_ms": time,
+                "key": key, "value": value, "headers": headers,
+            })
+        };
+        (0..).zip(&rows).map(record).collect()
+    };
+    let mut text: String = records("elsewhere").iter().map(|record| format!("{record}\n")).collect();
+    for topic in ["first", "copy"] {
+        told(&broker, &format!("topic create {topic} --config retention.ms=-1"));
+        assert_eq!(finish(start(&broker, &format!("produce {topic} --json"), &text)).0, 0);
+        text = told(&broker, &format!("consume {topic} --json"));
+        assert_eq!(json_lines(&text), records(topic));
+    }
+}
+
+/// The hashes are those that Kafka's own test of murmur2 expects.
+#[test]
+fn keys_choose_the_partition_as_in_the_java_client() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t --partitions 7");
+    for (key, hash) in [("21", -973_932_308), ("foobar", -790_332_482), ("abc", 479_470_107)] {
+        assert_eq!(finish(start(&broker, &format!("produce t --key {key} --header h=1 --header h=2"), "v")).0, 0);
+        let all = json_lines(&told(&broker, "consume t --json"));
+        let record = all.iter().find(|record| record["key"] == key).unwrap();
+        assert_eq!(record["partition"], (hash & i32::MAX) % 7, "{key}");
+        assert_eq!(record["headers"], json!([{"name": "h", "value": "1"}, {"name": "h", "value": "2"}]));
+    }
+}
+
+#[test]
+fn every_codec_is_read() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        let topic = format!("{codec:?}");
+        assert_eq!(client.create_topic(&topic, 1), 0);
+        assert_eq!(client.produce(&topic, 0, None, &Batch::plain(0).values("v", 3).compressed(codec)).code, 0);
+        assert_eq!(told(&broker, &format!("consume {topic} --from 1")), "v-1\nv-2\n", "{topic}");
+    }
+}
+
+#[test]
+fn a_line_is_sent_at_once_and_a_signal_aborts() {
+    let broker = TestBroker::start();
+    for (topic, flags, sent, error, visible) in [
+        ("a", " --transactional-id a", Signal::INT, "interrupted; the transaction is aborted", ""),
+        ("b", " --transactional-id b", Signal::TERM, "interrupted; the transaction is aborted", ""),
+        ("c", "", Signal::INT, "interrupted; wrote 1 record in topic c", "typed\n"),
+    ] {
+        told(&broker, &format!("topic create {topic}"));
+        let producer = start(&broker, &format!("produce {topic}{flags}"), "typed\n");
+        let follow = format!("consume {topic} --isolation read_uncommitted --follow --max-records 1");
+        assert_eq!(told(&broker, &follow), "typed\n");
+        signal(&producer, sent);
+        assert_eq!(finish(producer), (1, format!("oncelog: {error}\n")));
+        // An open transaction would hide this record.
+        assert_eq!(finish(start(&broker, &format!("produce {topic}"), "later\n")).0, 0);
+        assert_eq!(told(&broker, &format!("consume {topic}")), format!("{visible}later\n"));
+    }
+}
+
+#[test]
+fn a_fenced_producer_commits_nothing() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t");
+    let old = start(&broker, "produce t --transactional-id a", "old\n");
+    told(&broker, "consume t --isolation read_uncommitted --follow --max-records 1");
+    play(&broker, &[("produce t --transactional-id a", "new\n", 0, "committed 1 record in topic t\n")]);
+    let (code, error) = finish(old);
+    assert!(code == 1 && error.contains("the transaction is over"), "{error}");
+    assert_eq!(told(&broker, "consume t"), "new\n");
+}
+
+#[test]
+fn a_group_commits_only_what_was_printed() {
+    let broker = TestBroker::start();
+    play(&broker, &[("produce t", "a\nb\nc\nd\n", 0, "wrote 4 records in topic t\n")]);
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let (code, error) = finish(command(&broker, "consume t --group g").stdout(full).spawn().unwrap());
+    assert!(code == 1 && error.contains("cannot write to standard output"), "{error}");
+    let (_, closed) = pipe().unwrap();
+    assert_eq!(finish(command(&broker, "consume t --group g").stdout(closed).spawn().unwrap()), (0, String::new()));
+    let steps = [
+        ("consume t --group g --max-records 1", "", 0, "a\n"),
+        ("consume t --group g --max-records 1 --from end", "", 0, "b\n"),
+        ("consume t --group g", "", 0, "c\nd\n"),
+        ("consume t --group g", "", 0, ""),
+        ("consume t --group behind --max-records 1", "", 0, "a\n"),
+        ("consume t --group g --partition 0", "", 2, "cannot be used with"),
+    ];
+    play(&broker, &steps);
+    assert_eq!(broker.connect().delete_records(2, "t", 0, 3), (0, 3));
+    play(&broker, &[("consume t --group behind", "", 1, "OFFSET_OUT_OF_RANGE (1); `oncelog group reset`")]);
+}
+
+#[test]
+fn members_of_one_group_follow_their_own_topics_until_they_are_stopped() {
+    let broker = TestBroker::start();
+    let [(mut first, closed), (mut second, _open)] = ["t", "u"].map(|topic| {
+        assert_eq!(finish(start(&broker, &format!("produce {topic}"), topic)).0, 0);
+        let mut member = start(&broker, &format!("consume {topic} --group g --follow"), "");
+        let mut lines = BufReader::new(member.stdout.take().unwrap()).lines();
+        assert_eq!(lines.next().unwrap().unwrap(), topic);
+        (member, lines)
+    });
+    drop(closed);
+    signal(&second, Signal::INT);
+    for (member, topic) in [(&mut first, "t"), (&mut second, "u")] {
+        assert!(eventually("the member's end", || member.try_wait().unwrap()).success(), "{topic}");
+        assert_eq!(broker.connect().offset_fetch("g", topic, 0, true), (0, 1), "{topic}");
+    }
+}
