@@ -97,7 +97,8 @@ impl Config {
         let one = |(name, key): (&'static str, &'static str)| {
             let (value, before) = (plain(&self.property(name)?), plain(&builtin.property(name)?));
             // A default that was lowered to fit the available memory still counts as a default.
-            let lowered = budgets::is_derived(key) && value.parse::<i64>().ok() < before.parse().ok();
+            let is_lower = matches!((value.parse::<i64>(), before.parse::<i64>()), (Ok(now), Ok(then)) if now < then);
+            let lowered = is_lower && budgets::is_derived(key);
             let set = self.given.contains(key) || (!lowered && before != value);
             Some(Property { name, value, set })
         };

@@ -68,7 +68,7 @@ pub(super) trait FromValue: Sized {
 }
 
 macro_rules! from_value {
-    ($($($type:ty),+: |$value:ident| $convert:expr;)*) => {$($(
+    ($($($type:ty)|+ => |$value:ident| $convert:expr,)*) => {$($(
         impl FromValue for $type {
             fn from_value($value: &Value) -> Option<Self> {
                 $convert
@@ -78,15 +78,15 @@ macro_rules! from_value {
 }
 
 from_value! {
-    bool: |value| value.to_bool();
-    i16, i32, i64, u32, u64, usize: |value| whole(value)?.try_into().ok();
-    String, PathBuf: |value| value.as_str().map(Self::from);
-    Vec<String>: |value| syntax::list(value, ',').ok();
-    HostPort: |value| value.as_str()?.parse().ok();
-    ConsoleBind: |value| Some(HostPort::from_value(value).map_or(Self::Off, Self::IfFree));
-    Endpoint: |value| Self::read(value.as_str()?);
-    Ratio: |value| Self::read(value);
-    Vec<DeclaredTopic>: |value| declared::read(value).ok();
+    bool => |value| value.to_bool(),
+    i16 | i32 | i64 | u32 | u64 | usize => |value| whole(value)?.try_into().ok(),
+    String | PathBuf => |value| value.as_str().map(Self::from),
+    Vec<String> => |value| syntax::list(value, ',').ok(),
+    HostPort => |value| value.as_str()?.parse().ok(),
+    ConsoleBind => |value| Some(HostPort::from_value(value).map_or(Self::Off, Self::IfFree)),
+    Endpoint => |value| Self::read(value.as_str()?),
+    Ratio => |value| Self::read(value),
+    Vec<DeclaredTopic> => |value| declared::read(value).ok(),
 }
 
 impl<T: FromValue> FromValue for Option<T> {
