@@ -44,10 +44,12 @@ pub(super) fn with_current_names(directives: &str) -> String {
     added.into_iter().map(|(_, directive)| directive + ",").collect::<String>() + directives
 }
 
-/// Returns where `target` is now, and the modules that have moved out of it.
+/// Returns where `target` is now, and the modules that have left it for another layer. One that moved within its layer
+/// was merged with other modules, which `target` never covered.
 fn current_names(target: &str) -> Vec<String> {
     let moved = RENAMED.iter().filter(|(old, _)| is_within(target, old)).max_by_key(|(old, _)| old.len());
-    let inside = RENAMED.iter().filter(|(old, new)| is_within(old, target) && !is_within(new, target));
+    let layer = target.split_once("::").map_or(target, |(layer, _)| layer);
+    let inside = RENAMED.iter().filter(|(old, new)| is_within(old, target) && !is_within(new, layer));
     let mut names: Vec<String> = moved.iter().map(|(old, new)| target.replacen(old, new, 1)).collect();
     for (_, new) in inside {
         // A needless directive for an inner module would override a written one for the outer module.
@@ -82,6 +84,8 @@ mod tests {
         for (written, module, is_logged) in [
             ("warn,oncelog::net::end=debug", "net::close", true),
             ("oncelog::runtime::start", "runtime::recovery", true),
+            ("warn,oncelog::runtime::reading=debug", "runtime::log_reads", true),
+            ("debug,oncelog::runtime::partition=off", "runtime::warnings", true),
             ("warn,oncelog::backup=debug", "cli::backup::lease", true),
             ("warn,oncelog::server::ops=debug", "http::admin::gauges", true),
             ("warn,oncelog::server::ops=debug", "http::console::live", true),
