@@ -205,8 +205,7 @@ def lint():
 
 def rendered(chart):
     objects = asked = 0
-    binary = os.environ.get("ONCELOG_BIN", "target/debug/oncelog")
-    binary = str(pathlib.Path(binary).resolve()) if pathlib.Path(binary).exists() else None
+    binary = os.environ["BROKER_BIN"]
     for path in sorted(CHART.glob("ci/*-values.yaml")):
         name = path.name.removesuffix("-values.yaml")
         templates, notes = render(chart, values(path))
@@ -215,9 +214,8 @@ def rendered(chart):
                 valid(f"{name}, {template}:", document)
                 objects += 1
         env = together(name, templates)
-        if binary:
-            taken(name, env, binary)
-            asked += 1
+        taken(name, env, binary)
+        asked += 1
         text = "".join(f"# {t}\n" + yaml.safe_dump_all(map(digest, d), width=120) for t, d in templates.items() if d)
         update(GOLDEN / f"{name}.yaml", (text + commented(notes)).replace(VERSION, "VERSION"), "golden")
     shown(f"objects valid in Kubernetes {OLDEST} and {NEWEST}", objects)

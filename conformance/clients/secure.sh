@@ -1,4 +1,4 @@
-# The broker and the client environment of `run --secure`. Uses `here`, `dir`, `broker` and `free_port` of `run`.
+# The broker and the client environment of `run --secure`. Uses `here`, `dir` and `broker` of `run`.
 # shellcheck shell=bash disable=SC2154
 
 needs_security() {
@@ -82,8 +82,10 @@ prepare_security() {
         return
     fi
     SASL_PASSWORD=$(openssl rand -hex 16)
-    BOOTSTRAP_MTLS=127.0.0.1:$(free_port)
-    BOOTSTRAP_SASL_PLAINTEXT=127.0.0.1:$(free_port)
+    local port
+    reserve_port port 2
+    BOOTSTRAP_MTLS=127.0.0.1:$port
+    BOOTSTRAP_SASL_PLAINTEXT=127.0.0.1:$((port + 1))
     export SASL_USER=app SASL_PASSWORD BOOTSTRAP_MTLS BOOTSTRAP_SASL_PLAINTEXT
     export TLS_CA=$SECURE_DIR/ca.crt JAVA_PROPERTIES=$SECURE_DIR/client.properties
     settings_of "$1" > "$dir/oncelog.toml"

@@ -1,8 +1,21 @@
-# Functions that install a suite's dependencies. Source this file.
+# Functions that install a suite's dependencies. Source this file. Suites that run side by side wait for each other.
 # shellcheck shell=bash
+
+# shellcheck source=conformance/lib/locks.sh
+. "$(dirname "${BASH_SOURCE[0]}")/locks.sh"
 
 # packages PACKAGE...: installs the Debian packages that are missing.
 packages() {
+    locked apt install_packages "$@"
+}
+
+# program_from PROGRAM PACKAGE...: installs the packages unless the program is there.
+program_from() {
+    # Without the lock, it could find a program whose installation has only begun.
+    locked apt command -v "$1" > /dev/null || packages "${@:2}"
+}
+
+install_packages() {
     local missing=() package
     for package in "$@"; do
         dpkg -s "$package" > /dev/null 2>&1 || missing+=("$package")
@@ -18,23 +31,43 @@ packages() {
 
 # python_environment REQUIREMENTS: creates a virtual environment in $CACHE and sets `python` to its interpreter.
 python_environment() {
-    local venv=$CACHE/venv
-    python=$venv/bin/python
-    cmp -s "$1" "$venv/installed" && return
-    python3 -c 'import ensurepip' 2>/dev/null || packages python3-venv
-    python3 -m venv --clear "$venv" >&2
-    "$python" -m pip install --quiet --disable-pip-version-check --only-binary :all: -r "$1" >&2
-    cp "$1" "$venv/installed"
+    python=$CACHE/venv/bin/python
+    locked "$CACHE/venv" install_python "$1" "$CACHE/venv"
 }
 
-# node_environment FOLDER: copies a Node.js program to $CACHE, installs its modules and sets `app` to the copy.
+install_python() {
+    cmp -s "$1" "$2/installed" && return
+    python3 -c 'import ensurepip' 2>/dev/null || packages python3-venv
+    python3 -m venv --clear "$2" >&2
+    "$2/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: -r "$1" >&2
+    cp "$1" "$2/installed"
+}
+
+# node_environment FOLDER [NPM_FLAG...]: copies a Node.js program to $CACHE, installs its modules and sets `app` to the copy.
 node_environment() {
     app=$CACHE/app
+    locked "$app" install_node "$@"
+}
+
+install_node() {
     mkdir -p "$app"
     if ! cmp -s "$1/package-lock.json" "$app/installed"; then
         cp "$1/package.json" "$1/package-lock.json" "$app/"
         (cd "$app" && npm ci --no-audit --no-fund --loglevel=error "${@:2}") >&2
         cp "$1/package-lock.json" "$app/installed"
     fi
-    cp "$1"/*.js "$app/"
+    copy_changed "$app" "$1"/*.js
+}
+
+# copy_changed FOLDER FILE...: leaves a file alone if it is current, because another suite may be reading it.
+copy_changed() {
+    local file
+    for file in "${@:2}"; do
+        cmp -s "$file" "$1/${file##*/}" || cp "$file" "$1/"
+    done
+}
+
+# go_program FOLDER PROGRAM: builds a Go module. Go leaves the file PROGRAM alone if it is current.
+go_program() {
+    (cd "$1" && locked "$2" go build -mod=readonly -o "$2" . >&2)
 }

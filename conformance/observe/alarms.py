@@ -41,8 +41,8 @@ class Watch:
 
 def open_too_long(broker, watch):
     """A producer begins a transaction and does not end it; the broker does, at its timeout."""
-    load.make_topic(broker.bootstrap, "forgotten")
-    hanging = load.producer(broker.bootstrap, "forgetful", TIMEOUT_MS)
+    load.make_topic(broker.address, "forgotten")
+    hanging = load.producer(broker.address, "forgetful", TIMEOUT_MS)
     hanging.begin_transaction()
     load.write(hanging, "forgotten", 1)
     watch.fires("OncelogTransactionOpenTooLong")
@@ -51,13 +51,13 @@ def open_too_long(broker, watch):
 
 def storm(broker, watch):
     """Two producers take one id from each other, each in the middle of its transaction."""
-    load.make_topic(broker.bootstrap, "torn")
+    load.make_topic(broker.address, "torn")
     enough = threading.Event()
 
     def fight():
         while not enough.is_set():
             with contextlib.suppress(KafkaException):
-                one = load.producer(broker.bootstrap, "shared-by-mistake")
+                one = load.producer(broker.address, "shared-by-mistake")
                 one.begin_transaction()
                 load.write(one, "torn", 1)
             enough.wait(0.3)
@@ -74,8 +74,8 @@ def storm(broker, watch):
 
 def markers_fail(broker, watch, switch):
     """Writes to one partition's log start failing with a full disk just as its transaction commits."""
-    load.make_topic(broker.bootstrap, "stuck", 1)
-    writer = load.producer(broker.bootstrap, "unlucky", TIMEOUT_MS)
+    load.make_topic(broker.address, "stuck", 1)
+    writer = load.producer(broker.address, "unlucky", TIMEOUT_MS)
     writer.begin_transaction()
     load.write(writer, "stuck", 1)
     new = switch.with_suffix(".new")
@@ -107,7 +107,7 @@ def refused(broker):
     """Whether a record for the failing partition is refused."""
     failed = []
     probe = load.Producer(
-        {"bootstrap.servers": broker.bootstrap, "message.timeout.ms": 1000, "retries": 0, **load.QUIET}
+        {"bootstrap.servers": broker.address, "message.timeout.ms": 1000, "retries": 0, **load.QUIET}
     )
     probe.produce("stuck", "probe", partition=0, on_delivery=lambda error, _: failed.append(error))
     probe.flush(5)
@@ -115,7 +115,7 @@ def refused(broker):
 
 
 def committed_records(broker, topic):
-    reader = load.consumer(broker.bootstrap, "after-the-storm")
+    reader = load.consumer(broker.address, "after-the-storm")
     reader.subscribe([topic])
     seen = []
 

@@ -1,29 +1,18 @@
-"""Brokers for the checks, each with a data directory and ports of its own, and Prometheus beside them."""
+"""Brokers for the checks, and Prometheus beside them."""
 
-import contextlib
 import json
-import os
 import pathlib
-import socket
-import subprocess
 import time
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
-# The caller's environment must not configure the broker.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
-
+import launch
+from launch import Process, answers, reserve_port
 
 T = TypeVar("T")
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 def get(url: str, patience: float = 10) -> str:
@@ -43,85 +32,16 @@ def until(what: str, found: Callable[[], T], limit_s: float) -> T:
         time.sleep(0.25)
 
 
-def answers(url: str) -> bool:
-    with contextlib.suppress(OSError, urllib.error.HTTPError):
-        get(url, 2)
-        return True
-    return False
+class Broker(launch.Broker):
+    """A broker with its data and its log in one folder."""
 
-
-class Process:
-    """A program that is ended when the block is left."""
-
-    def __init__(self, command: Sequence[str], log: str | pathlib.Path) -> None:
-        self.command, self.log = list(command), pathlib.Path(log)
-        self.child: subprocess.Popen[bytes] | None = None
-
-    def start(self) -> None:
-        with self.log.open("a") as out:
-            self.child = subprocess.Popen(self.command, stdout=out, stderr=subprocess.STDOUT, env=ENVIRONMENT)
-
-    def stop(self) -> int | None:
-        if self.child is None:
-            return None
-        if self.child.poll() is None:
-            self.child.terminate()
-            try:
-                self.child.wait(30)
-            except subprocess.TimeoutExpired:
-                self.child.kill()
-                self.child.wait()
-        return self.child.returncode
-
-    def __enter__(self) -> Self:
-        self.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.stop()
-
-    def tail(self) -> str:
-        return "\n".join(self.log.read_text().splitlines()[-15:])
-
-
-class Broker(Process):
-    """A broker. `before` holds arguments that precede the broker's flags."""
-
-    def __init__(
-        self, program: str | pathlib.Path, folder: str | pathlib.Path, before: Iterable[str] = (), settings: Iterable[str] = ()
-    ) -> None:
-        self.port, self.admin = free_port(), free_port()
-        folder = pathlib.Path(folder)
-        folder.mkdir(parents=True, exist_ok=True)
-        own = [
-            f"listeners.external.bind=127.0.0.1:{self.port}",
-            f"listeners.external.advertised=127.0.0.1:{self.port}",
-            f"admin.bind=127.0.0.1:{self.admin}",
-            *settings,
-        ]
-        words = [word for setting in own for word in ("--set", setting)]
-        command = [str(program), *before, "--data-dir", str(folder / "data"), *words]
-        super().__init__(command, folder / "broker.log")
-
-    @property
-    def bootstrap(self) -> str:
-        return f"127.0.0.1:{self.port}"
-
-    def start(self) -> None:
-        super().start()
-        try:
-            until("a broker that is ready", self.ready, 30)
-        except Exception:
-            self.stop()
-            raise
-
-    def ready(self) -> bool:
-        if self.child is None or self.child.poll() is not None:
-            raise RuntimeError(f"the broker has ended:\n{self.tail()}")
-        return answers(f"http://127.0.0.1:{self.admin}/readyz")
+    def __init__(self, program: Sequence[str], folder: str | pathlib.Path, settings: Iterable[str] = ()) -> None:
+        self.folder = pathlib.Path(folder)
+        self.folder.mkdir(parents=True, exist_ok=True)
+        super().__init__(program, self.folder / "data", self.folder / "broker.log", settings)
 
     def metrics(self) -> str:
-        return get(f"http://127.0.0.1:{self.admin}/metrics")
+        return get(f"http://{self.admin_address}/metrics")
 
 
 class Prometheus(Process):
@@ -137,7 +57,7 @@ class Prometheus(Process):
         rules: pathlib.Path | None = None,
         every_s: int = 1,
     ) -> None:
-        self.port = free_port()
+        self.port = reserve_port()
         folder = pathlib.Path(folder)
         folder.mkdir(parents=True, exist_ok=True)
         every = f"{every_s}s"

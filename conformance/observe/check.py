@@ -41,9 +41,9 @@ OPEN_FAMILIES = {
 def scrape(program):
     """Returns /metrics of an idle broker, and again after a small mixed workload."""
     settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true"]
-    with tempfile.TemporaryDirectory() as folder, Broker(program, folder, settings=settings) as broker:
+    with tempfile.TemporaryDirectory() as folder, Broker([program], folder, settings=settings) as broker:
         idle = broker.metrics()
-        topic, group = load.some_of_everything(broker.bootstrap)
+        topic, group = load.some_of_everything(broker.address)
         # Gauges are refreshed periodically, so wait for those of the last operations.
         wanted = (f'topic="{topic}"', f'group="{group}"')
         until("topic and group in the metrics", lambda: all(each in broker.metrics() for each in wanted), 10)

@@ -19,7 +19,8 @@ import alarms
 import boards
 import scale
 import yaml
-from broker import Broker, Process, Prometheus, until
+from broker import Broker, Prometheus, until
+from launch import Process
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMES = ["transactions", "broker", "consumers"]
@@ -105,11 +106,11 @@ def refused_annotations(prometheus):
 def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
-    with Broker(given.broker, folder / "broker") as broker:
-        targets = [f"127.0.0.1:{broker.admin}"]
+    with Broker([given.broker], folder / "broker") as broker:
+        targets = [broker.admin_address]
         with Prometheus(folder / "prometheus", targets) as prometheus:
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)
-            load = [given.broker, "demo", "--bootstrap", broker.bootstrap, "--seconds", str(SHOWN_S + MOVED_S)]
+            load = [given.broker, "demo", "--bootstrap", broker.address, "--seconds", str(SHOWN_S + MOVED_S)]
             began = time.monotonic()
             with Process(load, folder / "demo.log") as demo:
                 left = ["asked nothing yet"]
@@ -175,8 +176,8 @@ def alerts(given, folder):
     rules.write_text(scale.scaled((boards.ROOT / "alerts" / "oncelog.rules.yml").read_text(), FACTOR))
     switch = folder / "fail"
     settings = [f"transactions.max_timeout_ms={alarms.TIMEOUT_MS}", "storage.reserve_bytes=0"]
-    with Broker(given.faulty, folder / "faulty", before=[str(switch)], settings=settings) as broker:
-        with Prometheus(folder / "prometheus-alerts", [f"127.0.0.1:{broker.admin}"], rules) as prometheus:
+    with Broker([given.faulty, str(switch)], folder / "faulty", settings=settings) as broker:
+        with Prometheus(folder / "prometheus-alerts", [broker.admin_address], rules) as prometheus:
             watch = alarms.Watch(prometheus)
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)
             scenes = [

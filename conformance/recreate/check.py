@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from checks import CheckFailed, free_port, until
+import launch
+from checks import CheckFailed, until
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -28,35 +29,22 @@ ALL, SKIPS, STOPS = "reads all new records", f"skips the first {OLD} new records
 class Broker:
     """A broker of our own, or only the address of a running one."""
 
-    def __init__(self, address: str, program: str = "", folder: Path = Path(), offer_ids: str = "") -> None:
-        self.address, self.program, self.folder = address, program, folder
-        self.data = folder / "data"
-        settings = {"DATA_DIR": str(self.data), "TOPICS__OFFER_IDS": offer_ids, "TOPICS__AUTO_CREATE": "false",
-                    "LISTENERS__EXTERNAL__BIND": address, "LISTENERS__EXTERNAL__ADVERTISED": address,
-                    "ADMIN__BIND": f"127.0.0.1:{free_port()}"}
-        self.environment = os.environ | {f"ONCELOG_{name}": value for name, value in settings.items()}
-        self.process: subprocess.Popen | None = None
+    def __init__(self, server: launch.Broker | str) -> None:
+        self.address, self.server = (server, None) if isinstance(server, str) else (server.address, server)
         self.epoch_s = 0
 
     def command(self, *words: str | Path) -> bool:
-        done = subprocess.run([self.program, *words], env=self.environment, cwd=self.folder, capture_output=True)
-        return done.returncode == 0
+        variables = launch.ENVIRONMENT | {"ONCELOG_ADMIN__BIND": self.server.admin_address, "ONCELOG_DATA_DIR": str(self.server.data)}
+        return subprocess.run([*self.server.program, *words], env=variables, capture_output=True).returncode == 0
 
     def start(self) -> None:
         self.wait_for_new_epoch()
-        with (self.folder / "broker.log").open("a") as log:
-            self.process = subprocess.Popen([self.program], env=self.environment, cwd=self.folder, stderr=log)
-        until("the broker is ready", lambda: self.command("healthcheck"), WAIT_S)
+        self.server.start()
         self.epoch_s = int(time.time())
 
     def wait_for_new_epoch(self) -> None:
         """The leader epoch is the second of the startup or of a deletion, and consumers notice a new log by it."""
         until("the next second", lambda: int(time.time()) > self.epoch_s, WAIT_S)
-
-    def stop(self) -> None:
-        if self.process:
-            self.process.terminate()
-            self.process.wait()
 
     def create(self, topic: str) -> None:
         admin = AdminClient({"bootstrap.servers": self.address, "log_level": 4})
@@ -141,15 +129,15 @@ def recreate_later(broker: Broker, topic: str) -> None:
 
 
 def restore(broker: Broker, _: str) -> None:
-    broker.stop()
-    if not broker.command("restore", broker.folder / "backup", broker.data, "--replace"):
+    broker.server.stop()
+    if not broker.command("restore", broker.server.data.with_name("backup"), broker.server.data, "--replace"):
         raise CheckFailed("the restore failed")
     broker.start()
 
 
 def wipe(broker: Broker, topic: str) -> None:
-    broker.stop()
-    shutil.rmtree(broker.data)
+    broker.server.stop()
+    shutil.rmtree(broker.server.data)
     broker.start()
     broker.create(topic)
 
@@ -187,7 +175,7 @@ def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
     topic = f"recreate-{uuid.uuid4().hex[:8]}"
     broker.create(topic)
     first = broker.write(topic, "first", 1)
-    if case.change is restore and not broker.command("backup", broker.folder / "backup"):
+    if case.change is restore and not broker.command("backup", broker.server.data.with_name("backup")):
         raise CheckFailed("the backup failed")
     old = first + broker.write(topic, "old", OLD - 1)
     with consumers(cache, broker.address, topic, case.in_group) as running:
@@ -205,10 +193,10 @@ def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
 def check(broker: Broker, cache: Path, offer_ids: str) -> int:
     failures = 0
     for case in CASES:
-        if case.change in (restore, wipe) and not broker.program:
+        if case.change in (restore, wipe) and not broker.server:
             continue
         for client, outcome in play(broker, cache, case).items():
-            wanted = expected(case, client, offer_ids, bool(broker.program))
+            wanted = expected(case, client, offer_ids, bool(broker.server))
             failures += outcome != wanted
             verdict = f"{offer_ids} {case.name} {client} {outcome}"
             print(f"pass {verdict}" if outcome == wanted else f"FAIL {verdict} (expected: {wanted})", flush=True)
@@ -227,12 +215,13 @@ def main() -> int:
     failures = 0
     for offer_ids in options.offers:
         with tempfile.TemporaryDirectory(prefix="recreate.") as folder:
-            broker = Broker(f"127.0.0.1:{free_port()}", options.broker, Path(folder), offer_ids)
+            settings = [f"topics.offer_ids={offer_ids}", "topics.auto_create=false"]
+            broker = Broker(launch.Broker([options.broker], Path(folder, "data"), Path(folder, "broker.log"), settings, os.environ))
             try:
                 broker.start()
                 failures += check(broker, options.cache, offer_ids)
             finally:
-                broker.stop()
+                broker.server.end()
     return failures
 
 

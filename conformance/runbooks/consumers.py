@@ -12,9 +12,9 @@ GROUP = "billing"
 def falling_behind(stage: Stage) -> None:
     """A consumer processes records more slowly than they arrive."""
     service = stage.broker()
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    writer = Producer({"bootstrap.servers": service.bootstrap, "linger.ms": 0, **load.QUIET})
-    reader = load.consumer(service.bootstrap, GROUP)
+    load.make_topic(service.address, TOPIC, 1)
+    writer = Producer({"bootstrap.servers": service.address, "linger.ms": 0, **load.QUIET})
+    reader = load.consumer(service.address, GROUP)
     reader.subscribe([TOPIC])
     at_once = 1
 

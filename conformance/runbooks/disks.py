@@ -22,8 +22,8 @@ def space_low(stage: Stage) -> None:
     """A producer fills the disk."""
     volume = stage.volume(160)
     service = stage.broker(data=volume.path / "data")
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    writer = filler(service.bootstrap)
+    load.make_topic(service.address, TOPIC, 1)
+    writer = filler(service.address)
 
     def fill() -> None:
         for _ in range(10):
@@ -43,8 +43,8 @@ def full_soon(stage: Stage) -> None:
     volume = stage.volume(400)
     look_ms = int(stage.faster(300_000))
     service = stage.broker([f"topics.retention_check_interval_ms={look_ms}"], data=volume.path / "data")
-    load.make_topic(service.bootstrap, TOPIC, 1, {"segment.bytes": str(MIB)})
-    writer = filler(service.bootstrap)
+    load.make_topic(service.address, TOPIC, 1, {"segment.bytes": str(MIB)})
+    writer = filler(service.address)
 
     def fill() -> None:
         writer.produce(TOPIC, CHUNK)
@@ -63,8 +63,8 @@ def nearly_full(stage: Stage) -> None:
     """Free space is low but stable."""
     volume = stage.volume(200)
     service = stage.broker(data=volume.path / "data")
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    writer = filler(service.bootstrap)
+    load.make_topic(service.address, TOPIC, 1)
+    writer = filler(service.address)
     while volume.free() > 24 * MIB:
         writer.produce(TOPIC, CHUNK)
         writer.flush(10)
@@ -78,8 +78,8 @@ def sync_slow(stage: Stage) -> None:
     """The disk is limited to one operation per second."""
     volume = stage.volume(160)
     service = stage.broker(data=volume.path / "data", before=volume.slow_for())
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    writer = filler(service.bootstrap)
+    load.make_topic(service.address, TOPIC, 1)
+    writer = filler(service.address)
     stage.work(lambda: load.write(writer, TOPIC, 1), 0.5)
     volume.limit("write_iops", 1)
     stage.begins()
@@ -92,15 +92,15 @@ def start_slow(stage: Stage) -> None:
     """The broker is killed under load, and has much to read again from a slow disk."""
     volume = stage.volume(200)
     service = stage.broker(data=volume.path / "data", before=volume.slow_for())
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    writer = load.producer(service.bootstrap, "payments-writer-1", 600_000)
+    load.make_topic(service.address, TOPIC, 1)
+    writer = load.producer(service.address, "payments-writer-1", 600_000)
     writer.begin_transaction()
     for _ in range(100):
         writer.produce(TOPIC, CHUNK)
     writer.flush(60)
     service.kill()
     volume.limit("read_bps", int(50_000_000 / stage.faster(45, 3)))
-    service.begin()
+    service.spawn()
     stage.begins()
     stage.fires()
     stage.follow()
@@ -111,18 +111,18 @@ def offline(stage: Stage) -> None:
     """A byte of committed data is corrupted, once with a backup and once without."""
     # A journal would still hold these records and repair them.
     service = stage.broker(["storage.journal_bytes=0"])
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    load.make_topic(service.address, TOPIC, 1)
     copy = stage.folder / "backup"
 
     def decay() -> None:
-        writer = load.producer(service.bootstrap, "payments-writer-1")
+        writer = load.producer(service.address, "payments-writer-1")
         writer.begin_transaction()
         load.write(writer, TOPIC, 50)
         writer.commit_transaction(20)
         service.kill()
         shutil.copytree(service.data, copy, dirs_exist_ok=True)
         damage(log(service.data, TOPIC))
-        service.begin()
+        service.spawn()
 
     decay()
     stage.begins()

@@ -17,11 +17,9 @@ def down(stage: Stage) -> None:
     stage.follow(cases=["The log ends without an error", "In every case"])
     stage.clears()
     service.stop()
-    other = Service(service.program, stage.folder / "by-hand", data=service.data)
+    other = Service(stage.run.program, stage.folder / "by-hand", data=service.data)
     stage.enter_context(other)
-    service.begin()
-    if service.child is not None:
-        service.child.wait(30)
+    service.spawn().wait(30)
     stage.becomes("fires again", lambda state: state == "firing")
     finds = {"PID": r"process (\d+)"}
     stage.follow(cases=["Another process uses the data directory", "In every case"], finds=finds)

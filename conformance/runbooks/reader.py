@@ -7,7 +7,8 @@ import subprocess
 from collections.abc import Callable, Collection, Mapping
 
 import page
-from broker import ENVIRONMENT, Prometheus
+from broker import Prometheus
+from launch import ENVIRONMENT
 from service import Service
 
 HOST = pathlib.Path(__file__).resolve().parent / "host"
@@ -102,7 +103,7 @@ class Reader:
         # The test broker uses a different directory and port than the page.
         script = script.replace("/var/lib/oncelog", str(self.service.data)).replace(":9092", f":{self.service.port}")
         script = script.replace("/etc/oncelog", str(self.service.folder))
-        environment = {**ENVIRONMENT, **self.service.environment(), "PATH": f"{HOST}:{os.environ['PATH']}"}
+        environment = {**ENVIRONMENT, **self.service.variables(), "PATH": f"{HOST}:{os.environ['PATH']}"}
         ended = subprocess.run(
             ["bash", "-e", "-u", "-o", "pipefail", "-c", script],
             stdout=subprocess.PIPE,
@@ -122,7 +123,7 @@ class Reader:
 
     def ask(self, query: str) -> str:
         """Runs a query restricted to this broker."""
-        own = f'instance="{self.service.instance}"'
+        own = f'instance="{self.service.admin_address}"'
         narrowed = METRIC.sub(lambda found: f"{found[1]}{{{own}{',' if found[2] else '}'}", query)
         series = self.prometheus.ask("query", query=narrowed)["result"]
         lines = []

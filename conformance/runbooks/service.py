@@ -2,10 +2,13 @@
 
 import os
 import pathlib
+import signal
 import threading
 from collections.abc import Iterable
 
-from broker import Broker, Process, answers, until
+from broker import Broker, until
+from checks import CheckFailed
+from launch import answers
 
 
 class Service(Broker):
@@ -22,27 +25,19 @@ class Service(Broker):
         tools: str = "",
     ) -> None:
         # `before` is a command prefix, `first` holds leading arguments, and `tools` runs the CLI commands.
-        words = [*before, program, *first]
-        super().__init__(words[0], folder, before=words[1:], settings=settings)
-        self.program, self.folder, self.data = program, folder, data or folder / "data"
-        self.tools = tools or program
-        at = self.command.index("--data-dir")
-        self.command = [*self.command[: at + 1], str(self.data), *self.command[at + 2 :]]
+        super().__init__([*before, program, *first], folder, settings)
+        self.data, self.tools = data or self.data, tools or program
         for pipe in ("ask", "said"):
             os.mkfifo(folder / pipe)
         threading.Thread(target=self.serve, daemon=True).start()
 
-    @property
-    def instance(self) -> str:
-        return f"127.0.0.1:{self.admin}"
-
-    def environment(self) -> dict[str, str]:
+    def variables(self) -> dict[str, str]:
         """Returns the environment for the scripts in `host/` and the CLI commands."""
         return {
             "SERVICE": str(self.folder),
             "SERVICE_PROGRAM": str(pathlib.Path(self.tools).resolve()),
-            "SERVICE_BOOTSTRAP": self.bootstrap,
-            "ONCELOG_ADMIN__BIND": self.instance,
+            "SERVICE_BOOTSTRAP": self.address,
+            "ONCELOG_ADMIN__BIND": self.admin_address,
         }
 
     def serve(self) -> None:
@@ -50,21 +45,23 @@ class Service(Broker):
         while True:
             wanted = (self.folder / "ask").read_text().strip()
             try:
-                {"start": self.start, "stop": self.stop}[wanted]()
+                {"start": self.start_unless_running, "stop": self.stop}[wanted]()
                 code = 0
-            except (OSError, RuntimeError, TimeoutError):
+            except (OSError, CheckFailed):
                 code = 1
             (self.folder / "said").write_text(f"{code}\n")
 
-    def begin(self) -> None:
-        """Starts it and does not wait until it is ready, which it may never be."""
-        Process.start(self)
+    def start_unless_running(self) -> None:
+        if self.child is None or self.child.poll() is not None:
+            self.start()
+
+    def stop(self) -> int | None:
+        """Like `systemctl stop`, it accepts a broker that has ended already."""
+        return self.end(signal.SIGTERM)
 
     def kill(self) -> None:
-        """SIGKILL."""
-        if self.child is not None:
-            self.child.kill()
-            self.child.wait()
+        """It too accepts a broker that has ended already."""
+        self.end()
 
     def restart(self, kill: bool = False) -> None:
         """Waits until it answers; it may have a reason not to be ready."""
@@ -72,5 +69,5 @@ class Service(Broker):
             self.kill()
         else:
             self.stop()
-        self.begin()
-        until("a broker that answers", lambda: answers(f"http://{self.instance}/livez"), 60)
+        self.spawn()
+        until("a broker that answers", lambda: answers(f"http://{self.admin_address}/livez"), 60)

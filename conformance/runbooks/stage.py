@@ -95,7 +95,7 @@ class Stage(contextlib.ExitStack):
         how.setdefault("program", self.run.program)
         service = Service(folder=self.folder, settings=settings, **how)
         self.service = self.enter_context(service)
-        self.run.scrape(service.instance)
+        self.run.scrape(service.admin_address)
         self.begins()
         return service
 
@@ -128,7 +128,8 @@ class Stage(contextlib.ExitStack):
         own = [
             str(each["state"])
             for each in self.run.alerts()
-            if each["labels"]["alertname"] == self.alert and each["labels"].get("instance") == self.service.instance
+            if each["labels"]["alertname"] == self.alert
+            and each["labels"].get("instance") == self.service.admin_address
         ]
         return min(own, default="")
 

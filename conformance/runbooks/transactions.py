@@ -20,8 +20,8 @@ LONGEST_MS = 900_000
 
 def hang(service: Service, timeout_ms: int, transactional_id: str = WRITER) -> Producer:
     """Returns a producer that has written in a transaction and left it open."""
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    hanging = load.producer(service.bootstrap, transactional_id, timeout_ms)
+    load.make_topic(service.address, TOPIC, 1)
+    hanging = load.producer(service.address, transactional_id, timeout_ms)
     hanging.begin_transaction()
     load.write(hanging, TOPIC, 1)
     return hanging
@@ -29,7 +29,7 @@ def hang(service: Service, timeout_ms: int, transactional_id: str = WRITER) -> P
 
 def plain(service: Service) -> Producer:
     """A producer without transactions."""
-    return Producer({"bootstrap.servers": service.bootstrap, "linger.ms": 0, **load.QUIET})
+    return Producer({"bootstrap.servers": service.address, "linger.ms": 0, **load.QUIET})
 
 
 def open_too_long(stage: Stage) -> None:
@@ -49,7 +49,7 @@ def late(stage: Stage) -> None:
     stage.timeout_s += 300
     service = stage.broker()
     hanging = hang(service, LONGEST_MS)
-    service.command += ["--set", "transactions.max_timeout_ms=1000"]
+    service.settings.append("transactions.max_timeout_ms=1000")
     service.restart()
     stage.begins()
     stage.fires(survives=True)
@@ -80,7 +80,7 @@ def markers_fail(stage: Stage) -> None:
     new = switch.with_suffix(".new")
     new.write_text(f"{TOPIC}-0/")
     new.rename(switch)
-    probe = Producer({"bootstrap.servers": service.bootstrap, "message.timeout.ms": 1000, "retries": 0, **load.QUIET})
+    probe = Producer({"bootstrap.servers": service.address, "message.timeout.ms": 1000, "retries": 0, **load.QUIET})
 
     def refused() -> bool:
         failed: list[object] = []
@@ -105,8 +105,8 @@ def commit(writer: Producer) -> None:
 def markers_stuck(stage: Stage) -> None:
     """A partition is damaged while it has an open transaction, which then cannot end there."""
     service = stage.broker()
-    writer = load.producer(service.bootstrap, WRITER, 30_000)
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    writer = load.producer(service.address, WRITER, 30_000)
+    load.make_topic(service.address, TOPIC, 1)
     writer.begin_transaction()
     load.write(writer, TOPIC, 50)
     writer.commit_transaction(20)
@@ -118,7 +118,7 @@ def markers_stuck(stage: Stage) -> None:
     service.kill()
     # The file system has lost the end of a file.
     os.truncate(log(service.data, TOPIC), sound // 2)
-    service.begin()
+    service.spawn()
     stage.begins()
     stage.fires(survives=True)
     stage.follow(cases=["A partition is damaged"])
@@ -129,14 +129,14 @@ def markers_stuck(stage: Stage) -> None:
 def fight(stage: Stage, pause_s: float) -> Work:
     """Two deployments use one id; each starts over when it is fenced. Gives the second one."""
     service = stage.broker()
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    load.make_topic(service.address, TOPIC, 1)
 
     def deployment() -> Work:
         own: list[Producer] = []
 
         def transaction() -> None:
             if not own:
-                own.append(load.producer(service.bootstrap, WRITER))
+                own.append(load.producer(service.address, WRITER))
             try:
                 own[0].begin_transaction()
                 load.write(own[0], TOPIC, 1)
@@ -167,7 +167,7 @@ def persistent(stage: Stage) -> None:
 def aborts(stage: Stage) -> None:
     """An application aborts every other transaction."""
     service = stage.broker()
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    load.make_topic(service.address, TOPIC, 1)
     poisoned = threading.Event()
     poisoned.set()
     turns = 0
@@ -182,7 +182,7 @@ def aborts(stage: Stage) -> None:
         else:
             writer.commit_transaction(10)
 
-    writer = load.producer(service.bootstrap, WRITER, 60_000)
+    writer = load.producer(service.address, WRITER, 60_000)
     # More than one a second, on any machine.
     stage.work(application, 0.05)
     stage.fires()
@@ -193,11 +193,11 @@ def aborts(stage: Stage) -> None:
 def timeouts(stage: Stage) -> None:
     """An application takes longer for its work than its transactions may."""
     service = stage.broker()
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    load.make_topic(service.address, TOPIC, 1)
     begun: list[Producer] = []
 
     def application() -> None:
-        slow = load.producer(service.bootstrap, WRITER, 1000)
+        slow = load.producer(service.address, WRITER, 1000)
         slow.begin_transaction()
         load.write(slow, TOPIC, 1)
         begun[:] = [slow]
@@ -212,8 +212,8 @@ def invariant(stage: Stage) -> None:
     """`meta.db` is overwritten with a copy that is older than a producer with an open transaction."""
     # With a journal the start would restore the missing rows, or refuse the older copy.
     service = stage.broker(["storage.journal_bytes=0"])
-    load.make_topic(service.bootstrap, TOPIC, 1)
-    known = load.producer(service.bootstrap, WRITER)
+    load.make_topic(service.address, TOPIC, 1)
+    known = load.producer(service.address, WRITER)
     known.begin_transaction()
     load.write(known, TOPIC, 1)
     known.commit_transaction(20)
@@ -223,7 +223,7 @@ def invariant(stage: Stage) -> None:
         shutil.copy(file, copy)
     hanging = hang(service, LONGEST_MS, "payments-writer-2")
     # Prometheus must scrape a zero first. A later failure then counts for an hour.
-    own = f'oncelog_invariant_violations_total{{instance="{service.instance}"}}'
+    own = f'oncelog_invariant_violations_total{{instance="{service.admin_address}"}}'
     until("a first look", lambda: stage.run.prometheus.ask("query", query=own)["result"], 60)
     stage.timeout_s = stage.faster(3900) + 60
     service.kill()
@@ -232,7 +232,7 @@ def invariant(stage: Stage) -> None:
     # Overwrites in place, because the broker refuses a directory whose files were replaced.
     for file in copy.iterdir():
         shutil.copyfile(file, service.data / file.name)
-    service.begin()
+    service.spawn()
     stage.begins()
     stage.fires()
     stage.follow(finds={"COPY": str(stage.folder / "evidence")})
@@ -243,11 +243,11 @@ def invariant(stage: Stage) -> None:
 def producer_ids(stage: Stage) -> None:
     """An application makes a new producer for each message."""
     service = stage.broker()
-    load.make_topic(service.bootstrap, TOPIC, 1)
+    load.make_topic(service.address, TOPIC, 1)
     until("an hour before", lambda: stage.age_s() > stage.faster(3600), stage.faster(3600) + 10)
 
     def application() -> None:
-        own = {"bootstrap.servers": service.bootstrap, "enable.idempotence": True, "linger.ms": 0, **load.QUIET}
+        own = {"bootstrap.servers": service.address, "enable.idempotence": True, "linger.ms": 0, **load.QUIET}
         many = [Producer(own) for _ in range(40)]
         for one in many:
             one.produce(TOPIC, "one message")

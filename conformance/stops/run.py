@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import collections
 import contextlib
-import os
 import pathlib
 import random
 import shutil
@@ -17,7 +16,9 @@ import time
 import urllib.request
 from collections.abc import Iterator
 
-from checks import CheckFailed, free_port, until
+import launch
+from checks import CheckFailed, until
+from launch import ENVIRONMENT
 
 # The time limit for a shutdown, and the timeout for everything else.
 SOON_S = 10.0
@@ -26,70 +27,31 @@ MESSAGE_BYTES = 900_000
 PARTITIONS = 100
 # The first log lines of oncelog and of the `faulty` example.
 FIRST_LINES = ("limit of open files", "fails as this file says")
-# The caller's environment must not configure the broker.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
 
 
-class Broker:
-    """One data directory, and the process that has it now."""
+class Broker(launch.Broker):
+    """A broker whose disk can be made to fail."""
 
-    def __init__(self, folder: pathlib.Path, program: pathlib.Path, faulty: pathlib.Path) -> None:
-        self.folder, self.program, self.faulty = folder, program, faulty
-        self.data, self.away, self.switch = folder / "data", folder / "away", folder / "switch"
-        self.log = folder / "broker.log"
-        self.port, self.admin = free_port(), free_port()
-        # How long the log was when the process was started.
-        self.before = 0
-        self.child: subprocess.Popen[bytes] | None = None
+    def __init__(self, folder: pathlib.Path, binary: pathlib.Path, faulty: pathlib.Path) -> None:
+        super().__init__([binary], folder / "data", folder / "broker.log", ["faults.enabled=true"])
+        self.folder, self.binary, self.faulty = folder, binary, faulty
+        self.away, self.switch = folder / "away", folder / "switch"
 
-    def spawn(self, *, fails: bool = False) -> subprocess.Popen[bytes]:
-        """Starts a process, with a disk that can be made to fail if need be, and does not wait for it."""
-        settings = [
-            f"listeners.external.bind=127.0.0.1:{self.port}",
-            f"listeners.external.advertised=127.0.0.1:{self.port}",
-            f"admin.bind=127.0.0.1:{self.admin}",
-            "faults.enabled=true",
-        ]
-        command = [str(self.faulty), str(self.switch)] if fails else [str(self.program)]
-        command += ["--data-dir", str(self.data), *(word for setting in settings for word in ("--set", setting))]
-        self.log.touch()
-        self.before = self.log.stat().st_size
-        with self.log.open("ab") as out:
-            self.child = subprocess.Popen(command, stdout=out, stderr=out, env=ENVIRONMENT)
-        return self.child
+    def start_faulty(self) -> None:
+        self.program = [self.faulty, self.switch]
+        self.start()
+        self.program = [self.binary]
 
-    def ask(self, path: str, method: str = "GET") -> bool:
-        request = urllib.request.Request(f"http://127.0.0.1:{self.admin}{path}", method=method)
-        request.add_header("X-Oncelog-Operator", "stops")
-        with contextlib.suppress(OSError), urllib.request.urlopen(request, timeout=5):
-            return True
-        return False
-
-    def serves(self) -> None:
-        def ready() -> bool:
-            if self.child is not None and self.child.poll() is not None:
-                raise CheckFailed(f"the broker ended by itself with {self.child.returncode}")
-            return self.ask("/readyz")
-
-        until("a broker that is ready", ready, TIMEOUT_S)
-
-    def kill(self) -> None:
-        if self.child is not None:
-            self.child.kill()
-            self.child.wait()
+    def inject(self, fault: str) -> None:
+        url = f"http://{self.admin_address}/v1/faults/{fault}"
+        launch.answers(urllib.request.Request(url, headers={"X-Oncelog-Operator": "stops"}, method="POST"))
 
     def has_begun(self) -> bool:
         """Returns whether the broker has logged a line since it last started or restarted itself."""
-        said = "\n".join(self.new_lines())
-        return any(line in said.rpartition("starting over error=")[2] for line in FIRST_LINES)
+        return any(line in self.output().rpartition("starting over error=")[2] for line in FIRST_LINES)
 
     def has_logged(self, words: str) -> bool:
-        return any(words in line for line in self.new_lines())
-
-    def new_lines(self) -> list[str]:
-        with self.log.open("rb") as log:
-            log.seek(self.before)
-            return log.read().decode(errors="replace").splitlines()
+        return words in self.output()
 
     def says(self, words: str) -> None:
         until(f"a line in the log: {words}", lambda: self.has_logged(words), TIMEOUT_S)
@@ -109,14 +71,13 @@ class Run:
         self.early = 0
 
     def tool(self, *words: str) -> None:
-        command = [str(self.broker.program), *words, "--bootstrap", f"127.0.0.1:{self.broker.port}"]
+        command = [str(self.broker.binary), *words, "--bootstrap", self.broker.address]
         subprocess.run(command, check=True, env=ENVIRONMENT, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
 
     def prepare_recovery(self) -> None:
         """Leaves the data directory with many unverified bytes and with pending markers."""
         broker = self.broker
-        broker.spawn()
-        broker.serves()
+        broker.start()
         if self.has_bulk:
             self.tool("topic", "delete", "bulk")
         self.tool("topic", "create", "bulk", "--partitions", str(PARTITIONS))
@@ -126,21 +87,20 @@ class Run:
         for _ in range(self.megabytes // 20):
             self.write(message, 20_000_000 // MESSAGE_BYTES)
         for _ in range(4):
-            broker.ask("/v1/faults/hold-markers", "POST")
+            broker.inject("hold-markers")
         # Gives the background transactions time to hit the faults.
         time.sleep(0.3)
         broker.kill()
         if self.recovery_s == 0.0:
             began = time.monotonic()
-            broker.spawn()
-            broker.serves()
+            broker.start()
             self.recovery_s = time.monotonic() - began
             broker.kill()
 
     def write(self, message: pathlib.Path, count: int) -> None:
         """Writes one transaction to most partitions, because startup opens only partitions that had one."""
         settings = ["-X", "transactional.id=bulk", "-X", "sticky.partitioning.linger.ms=0", "-X", "batch.num.messages=1"]
-        command = ["kcat", "-q", "-b", f"127.0.0.1:{self.broker.port}", "-t", "bulk", "-P", *settings, *[str(message)] * count]
+        command = ["kcat", "-q", "-b", self.broker.address, "-t", "bulk", "-P", *settings, *[str(message)] * count]
         # It waits for a few seconds only, which may be too short on a busy machine.
         for _ in range(10):
             said = subprocess.run(command, stderr=subprocess.PIPE, timeout=TIMEOUT_S, stdin=subprocess.DEVNULL, text=True, check=False)
@@ -160,14 +120,12 @@ class Run:
         time.sleep(self.rng.uniform(0, self.recovery_s))
 
     def serving(self) -> None:
-        self.broker.spawn()
-        self.broker.serves()
+        self.broker.start()
         time.sleep(self.rng.uniform(0, 0.5))
 
     def starting_over(self) -> None:
         broker = self.broker
-        broker.spawn(fails=True)
-        broker.serves()
+        broker.start_faulty()
         unfinished = broker.folder / "unfinished"
         unfinished.write_text(self.rng.choice(["sync journal-", "sync demo-verify-1/", "sync meta.db-wal"]))
         unfinished.rename(broker.switch)
@@ -177,8 +135,7 @@ class Run:
 
     def without_data(self) -> None:
         broker = self.broker
-        broker.spawn()
-        broker.serves()
+        broker.start()
         broker.data.rename(broker.away)
         time.sleep(self.rng.uniform(0, 4))
         if self.rng.random() < 0.3:
@@ -227,8 +184,8 @@ class Run:
 @contextlib.contextmanager
 def transactions(broker: Broker, folder: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
     """Runs transactions in the background and verifies the acknowledged ones at the end."""
-    command = [str(broker.program), "demo", "--verify", "--state", str(folder / "answered.json")]
-    command += ["--bootstrap", f"127.0.0.1:{broker.port}"]
+    command = [str(broker.binary), "demo", "--verify", "--state", str(folder / "answered.json")]
+    command += ["--bootstrap", broker.address]
     with (folder / "verify.log").open("w") as out:
         load = subprocess.Popen(command, stdout=out, stderr=out, env=ENVIRONMENT, text=True)
     try:
@@ -246,8 +203,7 @@ def play(run: Run, rounds: int, folder: pathlib.Path) -> None:
             run.round(number)
             print(f"\r{number + 1} of {rounds}", end="", file=sys.stderr, flush=True)
         print(file=sys.stderr)
-        broker.spawn()
-        broker.serves()
+        broker.start()
         load.terminate()
         code = load.wait(2 * TIMEOUT_S)
     last = (folder / "verify.log").read_text().splitlines()[-1]
@@ -275,7 +231,7 @@ def main() -> int:
     except (CheckFailed, subprocess.SubprocessError) as error:
         failed = error
     finally:
-        broker.kill()
+        broker.end()
     for state, slowest in sorted(run.slowest.items()):
         print(f"{state}: {run.counts[state]} stops, the slowest {slowest:.2f} s")
     print(f"before the program's first line, and ended by the system: {run.early}")

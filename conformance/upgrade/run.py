@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
-import os
 import pathlib
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from checks import CheckFailed, free_port, until
+import launch
+from checks import CheckFailed, until
 from clients import BUSY, HELD, PARTITIONS, TIMEOUT_S, Held, Logs, Writer, expect, owner, read, settings
 from compacted import Table
 from confluent_kafka import KafkaException
@@ -24,58 +22,49 @@ WRITERS = 4
 # The minimum number of transactions per writer before the broker is stopped.
 TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
-ENVIRONMENT = {name: text for name, text in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_", "OTEL_"))}
 
 
-class Broker:
-    """One data directory and one address, and the process that has them now."""
+def command(program: pathlib.Path, *words: str | pathlib.Path) -> str:
+    done = subprocess.run([program, *words], env=launch.ENVIRONMENT, capture_output=True, text=True, timeout=TIMEOUT_S)
+    if done.returncode:
+        raise CheckFailed(f"{program} {words[0]} ended with {done.returncode}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def is_first_release(program: pathlib.Path) -> bool:
+    """Both earlier releases print the same version. The first has no journal, compaction, backups or console."""
+    return "storage.journal_bytes" not in command(program, "config")
+
+
+class Broker(launch.Broker):
+    """One data directory and one address, which the releases take turns to serve."""
 
     def __init__(self, folder: pathlib.Path) -> None:
-        self.folder, self.log = folder, folder / "broker.log"
-        self.address, self.admin = (f"127.0.0.1:{free_port(first, 1_000)}" for first in (17_000, 18_000))
-        self.child: subprocess.Popen[bytes] | None = None
+        # The first release would refuse the cleaner's setting under its own name, and ignores Kafka's.
+        variables = launch.ENVIRONMENT | {"KAFKA_LOG_CLEANER_BACKOFF_MS": "100"}
+        super().__init__([], folder / "data", folder / "broker.log", ["topics.segment_bytes=1048576"], variables)
+        self.folder, self.every_setting = folder, self.settings
 
-    def start(self, program: pathlib.Path) -> int | None:
-        """Returns None when it is ready, or its exit code if it ends instead."""
-        own = [
-            "data_dir=data",
-            f"listeners.external.bind={self.address}",
-            f"listeners.external.advertised={self.address}",
-            f"admin.bind={self.admin}",
-            "topics.segment_bytes=1048576",
-        ]
-        command = [str(program), *(word for setting in own for word in ("--set", setting))]
-        # The old broker would refuse the setting under its own name, and ignores Kafka's.
-        variables = ENVIRONMENT | {"KAFKA_LOG_CLEANER_BACKOFF_MS": "100"}
-        with self.log.open("ab") as out:
-            child = self.child = subprocess.Popen(command, cwd=self.folder, stdout=out, stderr=out, env=variables)
-        until("a broker that is ready or has ended", lambda: child.poll() is not None or self.is_ready(), TIMEOUT_S)
-        return child.returncode
-
-    def is_ready(self) -> bool:
-        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.admin}/readyz", timeout=5):
-            return True
-        return False
+    def use(self, program: pathlib.Path) -> None:
+        self.program, self.settings = [program], self.every_setting
+        if is_first_release(program):
+            self.settings = [setting for setting in self.settings if not setting.startswith("console.")]
 
     def opens(self, program: pathlib.Path) -> None:
-        if (code := self.start(program)) is not None:
-            raise CheckFailed(f"{program} ended with {code}: {self.log.read_text().splitlines()[-1:]}")
+        self.use(program)
+        self.start()
 
     def refuses(self, program: pathlib.Path) -> str:
-        before = self.log.stat().st_size
-        if not self.start(program):
+        self.use(program)
+        if not self.try_start():
             raise CheckFailed(f"{program} did not refuse the directory")
-        lines = self.log.read_bytes()[before:].decode().splitlines()
-        for line in lines:
+        for line in self.output().splitlines():
             if REFUSAL in line:
                 return line
-        raise CheckFailed(f"{program} refused the directory without saying what to do: {lines}")
+        raise CheckFailed(f"{program} refused the directory without saying what to do: {self.tail()}")
 
-    def stop(self, how: signal.Signals) -> int | None:
-        if self.child is None:
-            return None
-        self.child.send_signal(how)
-        return self.child.wait(TIMEOUT_S)
+    def shut_down(self) -> None:
+        expect("exit code after SIGTERM", self.stop(), 0)
 
 
 class Run:
@@ -92,7 +81,7 @@ class Run:
         for created in admin.create_topics([NewTopic(topic, PARTITIONS) for topic in (BUSY, HELD)]).values():
             created.result(TIMEOUT_S)
 
-    def stop_under_load(self, how: signal.Signals) -> None:
+    def start_load(self) -> None:
         # Transaction 1 will commit and 3 will abort. They share no partition.
         for number in (1, 3):
             self.held.append(Held(self.address, f"held-{len(self.held)}", number))
@@ -100,9 +89,15 @@ class Run:
             self.writers.append(Writer(self.address, f"writer-{len(self.writers)}"))
         writers = self.writers[-WRITERS:]
         until("transactions of every writer", lambda: all(writer.has_ended(TRANSACTIONS) for writer in writers), TIMEOUT_S)
-        expect(f"exit code after {how.name}", self.broker.stop(how), 0 if how == signal.SIGTERM else -how)
-        for writer in writers:
+
+    def end_writers(self) -> None:
+        for writer in self.writers[-WRITERS:]:
             writer.kill()
+
+    def stop_under_load(self, how: signal.Signals) -> None:
+        self.start_load()
+        expect(f"exit code after {how.name}", self.broker.end(how), 0 if how == signal.SIGTERM else -how)
+        self.end_writers()
 
     def opens_whole(self, program: pathlib.Path, what: str) -> None:
         self.broker.opens(program)
@@ -122,7 +117,11 @@ class Run:
         self.stop_under_load(signal.SIGKILL)
         self.opens_whole(new, "old killed, new opens")
         self.stop_under_load(signal.SIGKILL)
-        print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
+        if is_first_release(old):
+            print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
+        else:
+            self.opens_whole(old, "new killed, old opens")
+            self.stop_under_load(signal.SIGKILL)
         self.opens_whole(new, "new opens after that")
         self.stop_under_load(signal.SIGTERM)
         self.opens_whole(old, "new stopped, old opens")
@@ -130,16 +129,29 @@ class Run:
         self.opens_whole(new, "old stopped, new opens")
         self.stop_under_load(signal.SIGKILL)
         self.broker.opens(new)
-        expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
+        self.broker.shut_down()
         self.opens_whole(old, "new killed, started and stopped at once, old opens")
 
     def restart(self, program: pathlib.Path) -> None:
-        expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
+        self.broker.shut_down()
         self.broker.opens(program)
+
+    def backup(self, maker: pathlib.Path, restorer: pathlib.Path, what: str) -> None:
+        """Begins while `maker` runs. The writers end first, so the backup must have all that they were told."""
+        self.start_load()
+        self.end_writers()
+        backup = self.broker.folder / "backup"
+        command(maker, "backup", backup, "--admin", self.broker.admin_address)
+        self.broker.kill()
+        shutil.rmtree(self.broker.data)
+        command(restorer, "verify", backup)
+        command(restorer, "restore", backup, self.broker.data)
+        self.opens_whole(restorer, what)
+        shutil.rmtree(backup)
 
     def compaction(self, old: pathlib.Path, new: pathlib.Path) -> None:
         """Begins while the old broker runs."""
-        table = Table(self.address, self.broker.folder / "data")
+        table = Table(self.address, self.broker.data)
         table.write()
         self.restart(new)
         table.wait_until_compacted()
@@ -148,19 +160,43 @@ class Run:
         table.write()
         table.check()
         print("pass new compacted, old reads and appends", flush=True)
+        if is_first_release(old):
+            self.interrupted_swap(table, old, new)
+            return
+        table.wait_until_compacted()
+        self.restart(new)
+        table.check()
+        table.write()
+        table.wait_until_compacted()
+        print("pass old compacted, new reads, appends and compacts", flush=True)
+
+    def interrupted_swap(self, table: Table, old: pathlib.Path, new: pathlib.Path) -> None:
         before = table.segments()
         self.restart(new)
         table.wait_until_compacted()
-        expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
+        self.broker.shut_down()
         table.interrupt_swap(before)
-        interrupted, logged = table.segments(), self.broker.log.stat().st_size
-        self.broker.start(old)
+        interrupted = table.segments()
+        self.broker.use(old)
+        self.broker.try_start()
         table.touch()
-        until("a report of damage", lambda: b"partition damaged" in self.broker.log.read_bytes()[logged:], TIMEOUT_S)
+        until("a report of damage", lambda: "partition damaged" in self.broker.output(), TIMEOUT_S)
         expect("the old broker left the segments alone", table.segments() == interrupted, True)
         self.restart(new)
         table.check()
         print("pass swap interrupted, old reports damage, new opens", flush=True)
+
+    def play(self, old: pathlib.Path, new: pathlib.Path, rounds: int) -> None:
+        self.broker.opens(old)
+        self.create_topics()
+        for _ in range(rounds):
+            self.round(old, new)
+        if not is_first_release(old):
+            self.backup(old, new, "old backs up, new restores")
+            self.backup(new, old, "new backs up, old restores")
+        self.compaction(old, new)
+        self.broker.shut_down()
+        print(f"pass new verifies: {command(new, 'verify', self.broker.data).splitlines()[-1]}", flush=True)
 
 
 def main() -> int:
@@ -173,18 +209,14 @@ def main() -> int:
         words.error("--rounds must be at least 1")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     broker = Broker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
-    run = Run(broker)
+    print(f"from {given.old}", flush=True)
     try:
-        broker.opens(given.old.resolve())
-        run.create_topics()
-        for _ in range(given.rounds):
-            run.round(given.old.resolve(), given.new.resolve())
-        run.compaction(given.old.resolve(), given.new.resolve())
+        Run(broker).play(given.old.resolve(), given.new.resolve(), given.rounds)
     except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
         print(f"upgrade FAILED: {error}; kept: {broker.folder}")
         return 1
     finally:
-        broker.stop(signal.SIGKILL)
+        broker.end()
     shutil.rmtree(broker.folder)
     print(f"upgrade passed: rounds {given.rounds}")
     return 0

@@ -5,7 +5,8 @@ import os
 import re
 from pathlib import Path
 
-from checks import CheckFailed, free_port
+import launch
+from checks import CheckFailed
 from frameworks.broker import Broker
 from frameworks.process import Process
 from frameworks.rest import Response, call
@@ -25,14 +26,14 @@ def modern_java() -> Path:
 
 
 broker = Broker()
-port = free_port()
+port = launch.reserve_port()
 settings = {
     "apicurio.storage.kind": "kafkasql",
     "apicurio.kafkasql.bootstrap.servers": broker.address,
     "quarkus.http.host": "127.0.0.1",
     "quarkus.http.port": port,
     "quarkus.management.host": "127.0.0.1",
-    "quarkus.management.port": (management_port := free_port()),
+    "quarkus.management.port": (management_port := launch.reserve_port()),
     "java.io.tmpdir": WORK,
 }
 options = [*os.environ["JVM"].split()[1:], *(f"-D{name}={value}" for name, value in settings.items())]
@@ -94,7 +95,7 @@ def schemas() -> str:
     return verify()
 
 
-def restart(*others: Process) -> str:
+def restart(*others: launch.Process) -> str:
     """Schemas, ids, the rule and the deletion are kept, and new schemas get new ids."""
     for process in (registry, *others):
         process.kill()

@@ -4,6 +4,7 @@ import json
 from typing import NamedTuple
 
 import postgres
+import launch
 from frameworks.broker import Broker, Record
 from frameworks.connect import Worker
 from frameworks.process import Process, java, properties
@@ -79,7 +80,7 @@ class Capture:
         each_once("changes", self.changes, map(change_of, seen))
         return f"{len(self.changes)} changes"
 
-    def interrupt(self, worker: Process, *others: Process) -> str:
+    def interrupt(self, worker: Process, *others: launch.Process) -> str:
         aborted_before = broker.aborted(self.topic)
         broker.pause_in_transaction(self.topic, [worker], self.feed)
         for process in (*others, worker):

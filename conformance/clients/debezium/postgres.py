@@ -7,9 +7,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from checks import free_port
 from frameworks.process import Process
 from frameworks.scenarios import WAIT_S, until
+from launch import reserve_port
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3])).parent
 VERSION = PROGRAMS.parent.name
@@ -19,7 +19,7 @@ AS_USER = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] 
 
 class Postgres(Process):
     def __init__(self) -> None:
-        self.port = str(free_port())
+        self.port = str(reserve_port())
         # The user `postgres` cannot enter the stack's own folder.
         self._data = tempfile.mkdtemp(prefix="postgres.")
         atexit.register(shutil.rmtree, self._data)

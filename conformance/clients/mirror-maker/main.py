@@ -2,7 +2,7 @@
 
 import time
 
-from checks import free_port
+import launch
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
 from frameworks.broker import Broker, Record
@@ -22,7 +22,7 @@ settings = {
     "target.bootstrap.servers": target.address,
     **{f"target.{name}": value for name, value in WORKER_SETTINGS.items()},
     "dedicated.mode.enable.internal.rest": "true",
-    "listeners": f"http://127.0.0.1:{free_port()}",
+    "listeners": f"http://127.0.0.1:{launch.reserve_port()}",
     "source.consumer.isolation.level": "read_committed",
     **{f"source->target.{name}": value for name, value in SOURCE_SETTINGS.items()},
     "source->target.enabled": "true",
@@ -105,7 +105,7 @@ def group_offsets() -> str:
     return f"at the end of {len(originals)} records in both"
 
 
-def interrupt(*processes: Process) -> str:
+def interrupt(*processes: launch.Process) -> str:
     aborted_before = target.aborted(COPY)
     target.pause_in_transaction(COPY, [mirror], feed)
     for process in processes:

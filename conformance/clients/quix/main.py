@@ -7,6 +7,7 @@ from collections import Counter
 from importlib.metadata import version
 from pathlib import Path
 
+import launch
 from frameworks.broker import Broker, Record
 from frameworks.process import Process
 from frameworks.scenarios import WAIT_S, WORK, check, each_once, play, same
@@ -50,7 +51,7 @@ def totals() -> str:
     return verify()
 
 
-def interrupt(*processes: Process, wipe: bool) -> str:
+def interrupt(*processes: launch.Process, wipe: bool) -> str:
     aborted_before = broker.aborted("totals")
     broker.pause_in_transaction("totals", [application], feed)
     for process in processes:

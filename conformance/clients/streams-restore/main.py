@@ -7,6 +7,7 @@ import time
 from collections import Counter, defaultdict
 from itertools import accumulate, pairwise
 
+import launch
 from frameworks.broker import Broker, Record
 from frameworks.process import Process, java
 from frameworks.scenarios import WORK, check, each_once, jar_version, play, same, until
@@ -100,7 +101,7 @@ def windows_and_joins() -> str:
     return verify()
 
 
-def wipe(*others: Process) -> str:
+def wipe(*others: launch.Process) -> str:
     """Kills both instances in a transaction, and starts them with empty state folders."""
     aborted_before = broker.aborted("customer-totals")
     broker.pause_in_transaction("customer-totals", instances, feed)

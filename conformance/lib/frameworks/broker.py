@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
 from typing import Any, NamedTuple
 
-from checks import CheckFailed, free_port
+import launch
+from checks import CheckFailed
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
 
 from frameworks.process import Process
-from frameworks.rest import call
 from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
 
 
@@ -41,29 +41,16 @@ def _record_of(message: Any) -> Record:
     return Record(message.partition(), *contents, message.offset())
 
 
-class Broker(Process):
-    """Keeps its address and its data across restarts."""
+class Broker(launch.Broker):
+    """It takes settings from the environment too, so that a stack can be run with others."""
 
     def __init__(self, name: str = "broker") -> None:
-        self.address = f"127.0.0.1:{free_port()}"
-        self._admin_address = f"127.0.0.1:{free_port()}"
-        settings = {
-            "ONCELOG_LISTENERS__EXTERNAL__BIND": self.address,
-            "ONCELOG_LISTENERS__EXTERNAL__ADVERTISED": self.address,
-            "ONCELOG_ADMIN__BIND": self._admin_address,
-            "ONCELOG_CONSOLE__BIND": f"127.0.0.1:{free_port()}",
-            "ONCELOG_TOPICS__COMPACTION_CHECK_INTERVAL_MS": "500",
-        }
-        super().__init__(name, [os.environ["BROKER_BIN"], "--data-dir", WORK / name], settings)
+        settings = ["topics.compaction_check_interval_ms=500"]
+        super().__init__([os.environ["BROKER_BIN"]], WORK / name, WORK / f"{name}.log", settings, os.environ)
         self._client: dict[str, Any] = {"bootstrap.servers": self.address}
 
     def start(self) -> None:
-        def is_ready() -> bool:
-            self.check_alive()
-            return call("GET", f"http://{self._admin_address}/readyz").status == 200
-
         super().start()
-        until(f"{self.name} is ready", is_ready)
         self.admin = AdminClient(self._client)
 
     def create(self, topic: str, partitions: int, configs: Mapping[str, str] | None = None) -> None:

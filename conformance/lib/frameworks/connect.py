@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from checks import free_port
+from launch import reserve_port
 
 from frameworks.broker import Broker
 from frameworks.process import Process, java, properties
@@ -31,7 +31,7 @@ SOURCE_SETTINGS = {"transaction.boundary": "interval", "transaction.boundary.int
 
 class Worker(Process):
     def __init__(self, name: str, broker: Broker) -> None:
-        self.id = f"127.0.0.1:{free_port()}"
+        self.id = f"127.0.0.1:{reserve_port()}"
         settings = {
             **WORKER_SETTINGS,
             **{f"{kind}.storage.topic": topic for kind, topic in INTERNAL_TOPICS.items()},

@@ -1,73 +1,24 @@
-"""Child processes that can be paused, killed and started again."""
+"""The processes of a stack, and their Java commands."""
 
-import atexit
 import os
 import signal
-import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from frameworks.scenarios import CACHE, WAIT_S, WORK, check
+import launch
+
+from frameworks.scenarios import CACHE, WORK
 
 # Python would otherwise end without its exit handlers when the suite's time limit stops it.
 signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
 
 
-class Process:
-    """Its output goes to `log`, across restarts. It does not outlive this program."""
+class Process(launch.Process):
+    """A process that runs and logs in the stack's folder."""
 
     def __init__(self, name: str, command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> None:
-        self.name = name
-        self.log = WORK / f"{name}.log"
-        self._command = command
-        self._environment = {**os.environ, **(environment or {})}
-        self._child: subprocess.Popen[bytes] | None = None
-        atexit.register(self.end)
-
-    def start(self) -> None:
-        check(self._child is None, f"{self.name} is started twice")
-        with self.log.open("ab") as log:
-            self._child = subprocess.Popen(self._command, env=self._environment, cwd=WORK, stdout=log, stderr=log)
-
-    @property
-    def pid(self) -> int:
-        assert self._child, f"{self.name} does not run"
-        return self._child.pid
-
-    def check_alive(self) -> None:
-        """Fails if the process was started and has ended without being killed."""
-        check(self._child is None or self._child.poll() is None, f"{self.name} ended by itself; see {self.log}")
-
-    def pause(self) -> None:
-        self._signal(signal.SIGSTOP)
-
-    def resume(self) -> None:
-        self._signal(signal.SIGCONT)
-
-    def kill(self) -> None:
-        """Sends SIGKILL, so the process neither commits nor leaves its group."""
-        self._signal(signal.SIGKILL)
-        self.end()
-
-    def stop(self) -> None:
-        """Sends SIGTERM and waits for the process to end."""
-        self._signal(signal.SIGTERM)
-        assert self._child
-        self._child.wait(WAIT_S)
-        self.end()
-
-    def _signal(self, number: signal.Signals) -> None:
-        assert self._child, f"{self.name} does not run"
-        self.check_alive()
-        self._child.send_signal(number)
-
-    def end(self) -> None:
-        """Like `kill`, but the process may have ended already."""
-        if self._child:
-            self._child.kill()
-            self._child.wait()
-            self._child = None
+        super().__init__(command, WORK / f"{name}.log", {**os.environ, **(environment or {})}, WORK)
 
 
 def java(main: str, *arguments: str | Path) -> list[str | Path]:

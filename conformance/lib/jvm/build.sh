@@ -1,23 +1,27 @@
-# Functions that fetch jars and compile the JVM clients. Source this file. All output goes to $CACHE.
+# Functions that fetch jars and compile the JVM clients. Source this file.
 # shellcheck shell=bash
 set -euo pipefail
 jvm=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-: "${CACHE:?a folder for downloads and builds}"
-mkdir -p "$CACHE"
 . "$jvm/../install.sh"
 
 # The processes are short-lived, so the C1 compiler and the serial collector are fastest.
 java=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m -Dorg.slf4j.simpleLogger.defaultLogLevel=error)
 
 install_jdk() {
-    command -v javac >/dev/null && command -v mvn >/dev/null || packages default-jdk-headless maven
+    program_from javac default-jdk-headless
+    program_from mvn maven
 }
 
 # jars DIR POM [-Dproperty=value…]: downloads the POM's dependencies to DIR unless they are current.
 jars() {
+    install_jdk
+    # One lock for all folders, because Maven's own cache is shared too.
+    locked maven download_jars "$@"
+}
+
+download_jars() {
     local dir=$1 pom=$2 wanted
     shift 2
-    install_jdk
     wanted="$(sha256sum < "$pom") $*"
     [ "$(cat "$dir/.complete" 2>/dev/null)" = "$wanted" ] && return
     rm -rf "$dir"
@@ -25,20 +29,30 @@ jars() {
     echo "$wanted" > "$dir/.complete"
 }
 
-# compile CLASSES JARS SOURCES: compiles a client together with the shared classes.
+# compile CLASSES JARS SOURCE...: compiles a client together with the shared classes, unless CLASSES is current.
 compile() {
-    rm -rf "$1"
-    mkdir -p "$1"
-    find "$3" "$jvm/src" -name '*.java' -exec \
-        javac -proc:none -Xlint:all,-deprecation,-try,-processing,-classfile,-path,-options -Werror --release 17 -d "$1" -cp "$2/*" {} + >&2
+    locked "$1" compile_changed "$@"
 }
 
-# Downloads Apache Kafka's jars to the folder that all suites share, and sets $kafka to it.
+compile_changed() {
+    local sources wanted
+    mapfile -t sources < <(find "${@:3}" "$jvm/src" -name '*.java' | sort)
+    wanted=$({ cat "${sources[@]}" && ls "$2" && javac -version; } | sha256sum)
+    [ "$(cat "$1/.complete" 2>/dev/null)" = "$wanted" ] && return
+    rm -rf "$1"
+    mkdir -p "$1"
+    javac -proc:none -Xlint:all,-deprecation,-try,-processing,-classfile,-path,-options -Werror --release 17 \
+        -d "$1" -cp "$2/*" "${sources[@]}" >&2
+    echo "$wanted" > "$1/.complete"
+}
+
+# Downloads the jars of Apache Kafka $KAFKA_VERSION to the folder that all suites share, and sets $kafka to it.
 kafka_jars() {
-    kafka=${KAFKA_LIB:-$HOME/.cache/oncelog-peers/kafka-4.3.1}
+    local version=${KAFKA_VERSION:-4.3.1}
+    kafka=${KAFKA_LIB:-$HOME/.cache/oncelog-peers/kafka-$version}
     if [ -e "$kafka/.complete" ]; then
         install_jdk
     else
-        jars "$kafka" "$jvm/../../clients/kafka-tools/pom.xml"
+        jars "$kafka" "$jvm/../../clients/kafka-tools/pom.xml" -Dkafka.version="$version"
     fi
 }
