@@ -173,7 +173,7 @@ impl Ballast {
 }
 
 impl Drop for Ballast {
-    #[expect(clippy::disallowed_methods, reason = "the room is given back by the file's end")]
+    #[expect(clippy::disallowed_methods, reason = "deleting the ballast file frees the volume's space")]
     fn drop(&mut self) {
         remove_file(&self.0).unwrap();
     }

@@ -109,7 +109,7 @@ fn check_clean(broker: &TestBroker, expected: &[&str]) {
 }
 
 #[test]
-fn where_they_are_off_the_answer_names_the_setting() {
+fn if_faults_are_disabled_the_error_names_the_setting() {
     let broker = TestBroker::start();
     for fault in ["reset", "timeout?transactional_id=a", "disk-full", "nonsense"] {
         let (status, said) = ask(&broker, fault);

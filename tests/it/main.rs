@@ -34,7 +34,6 @@ mod late_end_txn;
 mod listeners;
 mod names;
 mod operators;
-mod oracle;
 mod process;
 mod produce_consume;
 mod quotas;
@@ -51,6 +50,7 @@ mod sign_in;
 mod smoke;
 mod tool_markers;
 mod tracing;
+mod txn_rules;
 mod verify;
 
 use oncelog_test_support::raw;

@@ -1,11 +1,11 @@
 //! Startup, kill, shutdown and restart of the broker as a separate process.
 
+mod attempts;
 mod away;
 mod bad_starts;
 pub(crate) mod copies;
 mod exactly_once;
 mod kcat;
-mod oracle;
 mod replaced;
 mod restarts;
 mod stop;

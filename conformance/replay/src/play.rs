@@ -279,7 +279,7 @@ fn codes(tree: &Tree) -> Vec<i64> {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "what never comes about must be given up")]
+#[expect(clippy::disallowed_methods, reason = "timeouts for a real broker need the real clock")]
 pub(crate) fn now() -> Instant {
     Instant::now()
 }

@@ -3,13 +3,13 @@
 use oncelog::clock::Clock;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
-use super::rest::at_rest;
-use crate::oracle::{FREE, HELD, Scene, until};
+use super::invariants::check_invariants;
 use crate::process::librdkafka::{self, CALL, Stop, flush, settle};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{Isolation, LATEST};
 use crate::raw::txn::Member;
+use crate::txn_rules::{FREE, HELD, Scene, until};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
@@ -52,7 +52,7 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
         client.end_txn_surely("id", next, commit);
         assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "a-0", "b-0"], "commit {commit}");
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// In the classic protocol, EndTxn does not identify its transaction, so a late one can end the producer's next
@@ -76,7 +76,7 @@ fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
             assert_eq!(client.read_all(FREE, part, COMMITTED), shown, "P2, partition {part}");
         }
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// How the transaction ended before its late records arrive.
@@ -119,7 +119,7 @@ fn c_11_a_late_produce_opens_nothing() {
             assert_eq!(client.list_offsets(topic, part, LATEST, COMMITTED).1, end, "{over:?}: nothing is open");
         }
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// A scene whose clock starts at the real time, which clients use for record timestamps.
@@ -150,7 +150,7 @@ fn c_12_a_timed_out_producer_cannot_write() {
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0"]);
     assert_eq!(client.read_all(FREE, 0, ALL), ["first-0", "in time"]);
     drop(producer);
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// A producer dies in a transaction. The next one takes over its id without waiting for the timeout.
@@ -177,7 +177,7 @@ fn c_13_the_next_producer_ends_the_open_transaction_once() {
     let expected = [(Pid { epoch: was.epoch + 1, ..was }, false), (owner, true)];
     assert_eq!(markers(&mut client, FREE, 0), expected, "one abort, one commit");
     drop(second);
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// In a tight consume-process-produce loop with slow markers, each transaction waits for the previous one and is never
@@ -212,7 +212,7 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, done));
         assert_eq!(client.read_all(HELD, 0, COMMITTED).len(), usize::try_from(done + 1).unwrap(), "P2");
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
         assert_eq!(markers(&mut client, FREE, 0), expected, "one marker, transaction {n}");
         assert_eq!(markers(&mut client, FREE, 1), expected, "one marker, transaction {n}");
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// InitProducerId can be retried after a lost response. If two new instances send it, the later one wins.
@@ -261,7 +261,7 @@ fn c_34_an_owner_asked_for_twice() {
     write(&mut client, "id", later, 0, "later");
     client.end_txn_surely("id", later, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "later-0"]);
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// librdkafka aborts a transaction that the broker has already aborted. It is fenced and then reinitializes its id.
@@ -292,7 +292,7 @@ fn c_35_an_abort_after_the_timeout() {
     settle(|| again.commit_transaction(CALL)).unwrap();
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "x"]);
     drop((producer, again));
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// A transaction is not tied to a connection. Any client with its id, producer id and epoch may end it.
@@ -317,7 +317,7 @@ fn c_53_a_commit_by_another_process() {
         assert_eq!(third.end_in(version, "id", owner, true), fenced, "version {version}");
     }
     assert_eq!(third.read_all(FREE, 0, COMMITTED), ["first-0", "prepared-0"], "nothing changed");
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// The wall clock jumps backward before a transaction begins, and forward while it is open.
@@ -337,5 +337,5 @@ fn c_23_a_wall_clock_that_jumps() {
         until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
         assert_eq!(client.end_txn("id", owner, true), 90);
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }

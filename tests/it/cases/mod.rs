@@ -2,9 +2,9 @@
 //! docs/contributing/kafka-behavior.md.
 
 mod groups;
+mod invariants;
 mod late;
 mod producers;
 mod reading;
-mod rest;
 mod stuck;
 mod tools;

@@ -6,13 +6,13 @@ use oncelog::clock::Clock;
 use oncelog::config::Config;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
-use super::rest::{at_rest, producers};
-use crate::oracle::{FREE, HELD, Scene, until};
+use super::invariants::{check_invariants, producers};
 use crate::process::librdkafka::{self, CALL, Stop, abort, flush, settle};
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
+use crate::txn_rules::{FREE, HELD, Scene, until};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const DAY_MS: u32 = 24 * 60 * 60 * 1_000;
@@ -62,7 +62,7 @@ fn c_21_empty_transactions() {
     });
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "kept", "next"]);
     drop(producer);
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// Covers empty transactions at the protocol level. An abort closes a transaction whose only Produce failed.
@@ -90,7 +90,7 @@ fn c_21_an_end_without_anything_to_end() {
     assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     client.end_txn_surely("id", owner, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "value-0"]);
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// Expires idle producers. A partition checks only periodically and during a turn, so this advances the clock and
@@ -130,7 +130,7 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     for (owner, code) in [(first, 47), (second, 48)] {
         assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 2, 1)).code, code);
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// An id does not expire while its transaction is open. Afterwards it expires and can be initialized again.
@@ -158,7 +158,7 @@ fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
         assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(next, 0, 1)).code, 0);
         client.end_txn_surely(id, next, true);
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// Eight connections initialize many ids once each, like a sink that probes for its abandoned transactions. The
@@ -196,7 +196,7 @@ fn c_37_c_54_a_crowd_of_ids_that_are_never_used() {
         assert_eq!(client.produce(FREE, 0, Some(&id), &Batch::transactional(owner, 0, 1)).code, 0);
         assert_eq!(client.end_txn(&id, owner, true), 0);
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// Producers that wrote a single record eventually expire from the partition, unless their transaction is open.
@@ -218,7 +218,7 @@ fn c_38_a_crowd_of_producers_of_one_record() {
     let left = producers(&mut client, FREE, 0);
     assert_eq!(left.iter().map(|known| known.producer_id.0).collect::<Vec<_>>(), [open.id], "open, so it stays");
     client.end_txn_surely("open", open, true);
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn c_39_a_partition_that_is_added_twice() {
             assert_eq!((found.len(), markers), (batches, 1), "version {version}, {topic}");
         }
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// Idle offsets and groups without offsets expire. An offset staged in a transaction does not, nor does its group.
@@ -274,7 +274,7 @@ fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
     for group in ["new", "old"] {
         assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, 8), "{group}");
     }
-    at_rest(&mut scene, Some(&clock));
+    check_invariants(&mut scene, Some(&clock));
 }
 
 /// Deleting an offset also drops its staged value. A value that is staged after the deletion is committed.
@@ -303,7 +303,7 @@ fn c_44_an_offset_deleted_under_a_transaction() {
         client = scene.connect();
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, after), "nor brought back");
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 /// Builds a Produce request with one batch for each partition.
@@ -346,5 +346,5 @@ fn c_50_who_writes_in_whose_name() {
     for part in 0..2 {
         assert_eq!(client.read_all(FREE, part, COMMITTED), ["first-0"], "nothing is appended");
     }
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }

@@ -6,14 +6,14 @@ use std::net::TcpStream;
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest, ListTransactionsResponse};
 use oncelog::clock::Clock;
 
-use super::rest::{at_rest, producers};
-use crate::oracle::{FREE, HELD, Scene};
+use super::invariants::{check_invariants, producers};
 use crate::process::child::{PATIENCE, Server, eventually, now};
 use crate::process::serve;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
+use crate::txn_rules::{FREE, HELD, Scene};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
@@ -42,7 +42,7 @@ fn c_51_an_id_fenced_by_an_administrator() {
     let again = client.owner("id");
     begin(&mut client, "id", again, "kept");
     client.end_txn_surely("id", again, true);
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 fn listed(client: &mut Client, states: &[&str], producers: &[i64]) -> ListTransactionsResponse {
@@ -100,7 +100,7 @@ fn c_52_transactions_and_producers_as_tools_see_them() {
     scene.release();
     client.end_txn_surely("deciding", deciding, true);
     client.end_txn_surely("open", open, true);
-    at_rest(&mut scene, None);
+    check_invariants(&mut scene, None);
 }
 
 fn check_described(client: &mut Client, open: Pid) {

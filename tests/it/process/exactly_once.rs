@@ -9,9 +9,9 @@ use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseRecord, Producer as _};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
+use super::attempts::{Attempt, Attempts, Outcome};
 use super::child::{PATIENCE, Server, eventually, now};
 use super::librdkafka::{self, CALL, Producer, Stop, abort, committed, flush, is_passing, settle};
-use super::oracle::{Attempt, Oracle, Outcome};
 use super::serve;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
@@ -42,7 +42,7 @@ struct Processor<'a> {
     position: i64,
     /// The last record read of each source partition, with its offset.
     read: Vec<(i64, String)>,
-    oracle: Oracle,
+    attempts: Attempts,
 }
 
 /// The intended outcome of an attempt.
@@ -62,8 +62,8 @@ impl<'a> Processor<'a> {
             from_start.add_partition_offset("in", source, Offset::Offset(0)).unwrap();
         }
         consumer.assign(&from_start).unwrap();
-        let (read, oracle) = (vec![(-1, String::new()); 2], Oracle::default());
-        Self { bootstrap, group: group.to_owned(), producer, consumer, position: 0, read, oracle }
+        let (read, attempts) = (vec![(-1, String::new()); 2], Attempts::default());
+        Self { bootstrap, group: group.to_owned(), producer, consumer, position: 0, read, attempts }
     }
 
     /// Returns the next record of each input partition. After an abort, it returns the same records again.
@@ -112,7 +112,7 @@ impl<'a> Processor<'a> {
             self.position += 1;
         }
         assert!(plan == Plan::Commit || attempt.outcome == Outcome::Aborted, "{}: {plan:?}", attempt.name);
-        self.oracle.note(attempt);
+        self.attempts.note(attempt);
     }
 
     /// Runs the transaction to its planned end. After an error the outcome is unknown.
@@ -215,11 +215,11 @@ fn check(server: &Server, processors: &[Processor<'_>]) {
     let read = librdkafka::read(&bootstrap, "out", PARTITIONS, "read_committed");
     let all = librdkafka::read(&bootstrap, "out", PARTITIONS, "read_uncommitted");
     for processor in processors {
-        let oracle = &processor.oracle;
-        oracle.check(&format!("{}/", processor.group), &read, &all);
+        let attempts = &processor.attempts;
+        attempts.check(&format!("{}/", processor.group), &read, &all);
         let position = vec![processor.position; 2];
         assert_eq!(committed(&processor.consumer, "in", SOURCES), position, "{}: P2", processor.group);
-        let (done, undone) = (oracle.count(Outcome::Committed), oracle.count(Outcome::Aborted));
+        let (done, undone) = (attempts.count(Outcome::Committed), attempts.count(Outcome::Aborted));
         assert_eq!(i64::try_from(done).unwrap(), processor.position);
         assert!(undone >= ATTEMPTS / ABORT_EVERY && done > ATTEMPTS / 2, "{done} committed, {undone} aborted");
         eprintln!("{}: {done} committed, {undone} aborted", processor.group);

@@ -7,9 +7,9 @@ use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeProducersRequest, ListTransactionsRequest};
 use oncelog::clock::Clock;
 
-use crate::oracle::{FREE, HELD, PARTS, Scene};
 use crate::raw::data::{Isolation, LATEST};
 use crate::raw::{Client, text};
+use crate::txn_rules::{FREE, HELD, PARTS, Scene};
 
 fn partitions() -> impl Iterator<Item = (&'static str, i32)> {
     [HELD, FREE].into_iter().flat_map(|topic| (0..PARTS).map(move |part| (topic, part)))
@@ -44,7 +44,7 @@ fn committed(client: &mut Client) -> BTreeMap<(&'static str, i32), Vec<String>> 
 }
 
 /// Asserts that nothing is open and that committed records survive a kill. The restarted broker uses `clock`, if given.
-pub(super) fn at_rest(scene: &mut Scene, clock: Option<&Clock>) {
+pub(super) fn check_invariants(scene: &mut Scene, clock: Option<&Clock>) {
     let mut client = scene.connect();
     nothing_is_open(&mut client);
     let before = committed(&mut client);

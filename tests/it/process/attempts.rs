@@ -21,11 +21,11 @@ pub(crate) struct Attempt {
 
 /// All attempts of one transactional id, in order.
 #[derive(Debug, Default)]
-pub(crate) struct Oracle {
+pub(crate) struct Attempts {
     attempts: Vec<Attempt>,
 }
 
-impl Oracle {
+impl Attempts {
     pub(crate) fn note(&mut self, attempt: Attempt) {
         self.attempts.push(attempt);
     }
