@@ -10,7 +10,7 @@ use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, Metadata
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::{Instant, sleep};
 
-use super::connection::{Connection, Stream, named};
+use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
 use crate::config::HostPort;
 
@@ -244,16 +244,18 @@ impl Cluster {
         self.open.get_mut(&node).ok_or_else(|| ClientError::Unreachable("no connection".to_owned()))
     }
 
-    async fn dial(&self, node: i32) -> Result<Connection, ClientError> {
-        let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
-        let mut last = ClientError::Unreachable(format!("the metadata has no address for node {node}"));
-        for at in known.unwrap_or(if node == BOOTSTRAP_NODE { &self.bootstrap.addresses } else { &[] }) {
-            match self.dial_at(at).await {
-                Ok(connection) => return Ok(connection),
-                Err(failure) => last = failure,
+    fn dial(&self, node: i32) -> Boxed<'_, Connection> {
+        Box::pin(async move {
+            let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
+            let mut last = ClientError::Unreachable(format!("the metadata has no address for node {node}"));
+            for at in known.unwrap_or(if node == BOOTSTRAP_NODE { &self.bootstrap.addresses } else { &[] }) {
+                match self.dial_at(at).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(failure) => last = failure,
+                }
             }
-        }
-        Err(last)
+            Err(last)
+        })
     }
 
     async fn dial_at(&self, at: &HostPort) -> Result<Connection, ClientError> {

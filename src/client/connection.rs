@@ -1,8 +1,10 @@
 //! A connection to one broker, with framing, version negotiation and re-authentication.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io;
 use std::ops::RangeInclusive;
+use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -16,6 +18,9 @@ use crate::auth::advice;
 use crate::wire::Api;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
+
+/// A boxed future is compiled once. Any other would be compiled into every type of request that awaits it.
+pub(super) type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
 /// A byte stream to a broker, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
@@ -82,15 +87,24 @@ impl Connection {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        match &self.auth {
-            AuthState::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
-            AuthState::Until(..) | AuthState::Accepted => {}
-            AuthState::Untried => {
-                self.auth = AuthState::Accepted;
-                return self.call_unchecked(versions, request).await.map_err(perhaps_unauthenticated);
+        let is_first = self.renew_session().await?;
+        let response = self.call_unchecked(versions, request).await;
+        if is_first { response.map_err(perhaps_unauthenticated) } else { response }
+    }
+
+    /// Authenticates again if that is due. Returns whether the next request is the first that needs authentication.
+    fn renew_session(&mut self) -> Boxed<'_, bool> {
+        Box::pin(async move {
+            match &self.auth {
+                AuthState::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
+                AuthState::Until(..) | AuthState::Accepted => {}
+                AuthState::Untried => {
+                    self.auth = AuthState::Accepted;
+                    return Ok(true);
+                }
             }
-        }
-        self.call_unchecked(versions, request).await
+            Ok(false)
+        })
     }
 
     /// Works like [`Self::call`], but ignores the authentication state.
@@ -99,53 +113,70 @@ impl Connection {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let (lowest, highest) = self.served.get(&R::KEY).copied().unwrap_or((0, -1));
+        self.exchange(self.version_of(R::KEY, named::<R>(), versions)?, request).await
+    }
+
+    fn version_of(&self, key: i16, what: &'static str, versions: RangeInclusive<i16>) -> Result<i16, ClientError> {
+        let (lowest, highest) = self.served.get(&key).copied().unwrap_or((0, -1));
         let version = highest.min(*versions.end());
         if version < lowest || !versions.contains(&version) {
             let (from, to) = versions.into_inner();
             let why = format!("the broker serves versions {lowest} to {highest}, this client supports {from} to {to}");
-            return Err(ClientError::protocol(named::<R>(), why));
+            return Err(ClientError::protocol(what, why));
         }
-        self.exchange(version, request).await
+        Ok(version)
     }
 
     async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response, ClientError> {
-        let what = named::<R>();
-        let id = self.next_id;
-        self.next_id = id.wrapping_add(1);
-        let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(id)
-            .with_client_id(Some(self.client_id.clone()));
-        let frame = framed(&header, R::header_version(version), |bytes| {
+        let (what, id) = (named::<R>(), self.next_id);
+        let frame = framed(&self.next_header(R::KEY, version), R::header_version(version), &|bytes| {
             request.encode(bytes, version).map_err(|error| error.to_string())
         });
         let frame = frame.map_err(|why| ClientError::protocol(what, why))?;
-        let request_timeout = self.request_timeout;
-        let pending = timeout(request_timeout, async {
-            let sent = async {
-                self.stream.write_all(&frame).await?;
-                self.stream.flush().await
-            };
-            let sent = sent.await;
-            // After a failed write, a TLS alert with the reason may still be readable.
-            let response = read_frame(&mut self.stream).await?;
-            sent.map(|()| response)
-        });
-        let mut response = match pending.await {
-            Err(_) => return Err(ClientError::TimedOut { what, after: request_timeout }),
-            Ok(Err(error)) => return Err(classify_io_error(what, error)),
-            Ok(Ok(response)) => response,
-        };
-        let unreadable = |why: String| ClientError::protocol(what, format!("the response cannot be decoded: {why}"));
-        let header = ResponseHeader::decode(&mut response, R::Response::header_version(version));
-        let header = header.map_err(|error| unreadable(error.to_string()))?;
-        if header.correlation_id != id {
-            return Err(ClientError::protocol(what, "the response has the wrong correlation id"));
-        }
-        R::Response::decode(&mut response, version).map_err(|error| unreadable(error.to_string()))
+        let mut body = self.round_trip(what, frame, id, R::Response::header_version(version)).await?;
+        R::Response::decode(&mut body, version).map_err(|error| unreadable(what, &error))
     }
+
+    fn next_header(&mut self, key: i16, version: i16) -> RequestHeader {
+        let id = self.next_id;
+        self.next_id = id.wrapping_add(1);
+        RequestHeader::default()
+            .with_request_api_key(key)
+            .with_request_api_version(version)
+            .with_correlation_id(id)
+            .with_client_id(Some(self.client_id.clone()))
+    }
+
+    /// Sends a frame and returns the body of its response.
+    fn round_trip(&mut self, what: &'static str, frame: BytesMut, id: i32, header_version: i16) -> Boxed<'_, Bytes> {
+        Box::pin(async move {
+            let request_timeout = self.request_timeout;
+            let pending = timeout(request_timeout, async {
+                let sent = async {
+                    self.stream.write_all(&frame).await?;
+                    self.stream.flush().await
+                };
+                let sent = sent.await;
+                // After a failed write, a TLS alert with the reason may still be readable.
+                let response = read_frame(&mut self.stream).await?;
+                sent.map(|()| response)
+            });
+            let mut response = match pending.await {
+                Err(_) => return Err(ClientError::TimedOut { what, after: request_timeout }),
+                Ok(Err(error)) => return Err(classify_io_error(what, error)),
+                Ok(Ok(response)) => response,
+            };
+            let header = ResponseHeader::decode(&mut response, header_version);
+            if header.map_err(|error| unreadable(what, &error))?.correlation_id != id {
+                return Err(ClientError::protocol(what, "the response has the wrong correlation id"));
+            }
+            Ok(response)
+        })
+    }
+}
+
+fn unreadable(what: &'static str, error: &dyn Display) -> ClientError {
+    ClientError::protocol(what, format!("the response cannot be decoded: {error}"))
 }
 
 fn classify_io_error(what: &'static str, error: io::Error) -> ClientError {
@@ -175,7 +206,7 @@ pub(super) fn named<R: Request>() -> &'static str {
 fn framed(
     header: &RequestHeader,
     header_version: i16,
-    body: impl FnOnce(&mut BytesMut) -> Result<(), String>,
+    body: &dyn Fn(&mut BytesMut) -> Result<(), String>,
 ) -> Result<BytesMut, String> {
     let mut frame = BytesMut::new();
     frame.put_i32(0);

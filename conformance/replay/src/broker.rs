@@ -1,7 +1,7 @@
 //! Starts the broker for a replay, as a child process or in-process with disk fault injection.
 
 use std::fs::File;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use oncelog::config::{Config, HostPort, ListenerName};
 use oncelog::server::{Dependencies, Running, start};
 use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::child::free_port;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -41,7 +42,7 @@ pub(crate) struct Process {
 impl Process {
     pub(crate) fn start(program: &Path, setup: Setup) -> std::io::Result<Self> {
         let dir = TempDir::new()?;
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port();
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let mut command = Command::new(std::path::absolute(program)?);
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("ONCELOG_") || name.starts_with("KAFKA_"))

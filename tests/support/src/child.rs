@@ -7,10 +7,11 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getuid, kill_process};
 use tempfile::TempDir;
 
 use crate::raw::Client;
@@ -19,6 +20,9 @@ use crate::raw::Client;
 pub const PATIENCE: Duration = Duration::from_secs(20);
 /// The polling interval.
 const GLANCE: Duration = Duration::from_millis(2);
+
+/// How many ports one test process takes in turn.
+const BLOCK_PORTS: u16 = 100;
 
 /// An ApiVersions v0 frame with a null client id.
 const API_VERSIONS: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
@@ -44,10 +48,21 @@ pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// the port or connect to itself.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = 20_000 + u16::try_from(std::process::id() % 120).unwrap() * 100;
+    static BLOCK: LazyLock<(u16, File)> = LazyLock::new(|| eventually("a free block of ports", lock_ports));
     eventually("a free port", || {
-        let port = first + NEXT.fetch_add(1, Ordering::Relaxed) % 100;
+        let port = BLOCK.0 + NEXT.fetch_add(1, Ordering::Relaxed) % BLOCK_PORTS;
         TcpListener::bind(("127.0.0.1", port)).is_ok().then_some(port)
+    })
+}
+
+/// Returns the first port of a block that no other process uses while the file is open. The suites in Python and shell
+/// keep their locks in the same folder, and take lower ports.
+fn lock_ports() -> Option<(u16, File)> {
+    let locks = PathBuf::from(format!("/tmp/oncelog-locks-{}", getuid().as_raw()));
+    std::fs::create_dir_all(&locks).unwrap();
+    (20_000..32_000).step_by(BLOCK_PORTS.into()).find_map(|first| {
+        let lock = File::create(locks.join(format!("ports-{first}"))).unwrap();
+        lock.try_lock().is_ok().then_some((first, lock))
     })
 }
 
