@@ -19,7 +19,7 @@ use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::Addition;
-use crate::engine::{PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{CollectBTree, PartitionId, Producer, Refusal, TransactionalId};
 
 /// The first version that lists several transactions (T-215).
 pub(super) const BATCHED: i16 = 4;
@@ -52,7 +52,8 @@ async fn add(
     parts: &[PartitionId],
     client: Option<Arc<TxnClient>>,
 ) -> Vec<Option<Refusal>> {
-    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect()), client).await;
+    let verdict =
+        ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect_btree()), client).await;
     vec![verdict.err(); parts.len()]
 }
 
@@ -91,7 +92,7 @@ fn resolve_all<'a>(
         catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let found: Vec<Result<PartitionId, Refusal>> = named.map(find).collect();
-    let distinct: BTreeSet<Refusal> = found.iter().filter_map(|found| found.err()).collect();
+    let distinct: BTreeSet<Refusal> = found.iter().filter_map(|found| found.err()).collect_btree();
     if distinct.is_empty() {
         return Ok(found.into_iter().flatten().collect());
     }

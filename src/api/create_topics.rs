@@ -9,9 +9,9 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, split};
-use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
+use crate::engine::{CollectBTree, Refusal};
 use crate::runtime::messages::CreatedTopic;
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ type RequestedConfigs = Vec<(String, Option<String>)>;
 
 /// Returns the requested settings by topic name. Duplicate names do not matter, because they are never created.
 fn given(specs: &[CreateTopic]) -> BTreeMap<String, RequestedConfigs> {
-    specs.iter().map(|spec| (spec.name.clone(), spec.configs.clone())).collect()
+    specs.iter().map(|spec| (spec.name.clone(), spec.configs.clone())).collect_btree()
 }
 
 /// Builds the result for a created topic, with its settings (M-226, M-227).

@@ -11,8 +11,8 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::convert::{by_topic, topic};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use crate::engine::PartitionId;
 use crate::engine::catalog::Catalog;
+use crate::engine::{CollectBTree, PartitionId};
 use crate::runtime::disk_use::DiskUse;
 
 #[cfg(test)]
@@ -45,7 +45,7 @@ fn requested(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Ve
         let known = catalog.topic(&topic.topic);
         topic.partitions.iter().filter_map(move |index| known?.part(*index))
     });
-    parts.collect::<BTreeSet<_>>().into_iter().collect()
+    parts.collect_btree::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn topics(catalog: &Catalog, sizes: Vec<(PartitionId, u64)>) -> Vec<DescribeLogDirsTopic> {

@@ -14,9 +14,9 @@ use super::convert::topic as wire_name;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::metadata::visible;
 use super::rights::split;
-use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
+use crate::engine::{CollectBTree, Refusal};
 use crate::runtime::broker::Identity;
 
 /// The maximum number of partitions on a page, like Kafka's `max.request.partition.size.limit` (M-236).
@@ -34,7 +34,7 @@ type TopicLookup = (StrBytes, Result<Arc<Topic>, Refusal>);
 pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeTopicPartitionsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
-    let names: BTreeSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect();
+    let names: BTreeSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect_btree();
     let start = request
         .cursor
         .map(|cursor| PageStart { topic: cursor.topic_name.to_string(), partition: cursor.partition_index });

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::access::Operation;
 use crate::engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
-use crate::engine::{Offset, PartitionId, Refusal};
+use crate::engine::{CollectBTree, Offset, PartitionId, Refusal};
 use crate::runtime::futures::join_all;
 use crate::runtime::log_reads::TimestampMatch;
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
@@ -47,7 +47,7 @@ fn repeated(request: &ListOffsetsRequest) -> BTreeMap<&str, BTreeSet<i32>> {
     for topic in &request.topics {
         let seen = seen.entry(topic.name.as_str()).or_default();
         let again = topic.partitions.iter().map(|partition| partition.partition_index);
-        let again: BTreeSet<i32> = again.filter(|index| !seen.insert(*index)).collect();
+        let again: BTreeSet<i32> = again.filter(|index| !seen.insert(*index)).collect_btree();
         if !again.is_empty() {
             repeated.entry(topic.name.as_str()).or_default().extend(again);
         }

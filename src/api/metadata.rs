@@ -14,7 +14,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::Rights;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
-use crate::engine::{Refusal, TopicId};
+use crate::engine::{CollectBTree, Refusal, TopicId};
 use crate::runtime::broker::Identity;
 
 #[cfg(test)]
@@ -216,9 +216,9 @@ async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> BTreeMap<String, Refusal>
             let refused = created
                 .into_iter()
                 .filter_map(|(name, result)| result.err().map(|(why, _)| (name, auto_create_error(why))));
-            refused.collect()
+            refused.collect_btree()
         }
-        Err(_stopping) => names.into_iter().map(|name| (name, Refusal::LeaderNotAvailable)).collect(),
+        Err(_stopping) => names.into_iter().map(|name| (name, Refusal::LeaderNotAvailable)).collect_btree(),
     }
 }
 

@@ -14,7 +14,7 @@ use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{GroupId, MemberClaim, PartitionId, Refusal};
+use crate::engine::{CollectBTree, GroupId, MemberClaim, PartitionId, Refusal};
 use crate::wire::guard::earlier::id_to_name;
 
 /// The first version that fetches several groups at once (O-631).
@@ -180,7 +180,7 @@ fn in_request_order(
     requested: Vec<Topic<(i32, Option<PartitionId>)>>,
     seen: Vec<(PartitionId, OffsetLookup)>,
 ) -> Vec<Topic<(i32, OffsetLookup)>> {
-    let mut seen: BTreeMap<PartitionId, OffsetLookup> = seen.into_iter().collect();
+    let mut seen: BTreeMap<PartitionId, OffsetLookup> = seen.into_iter().collect_btree();
     let mut topic = |topic: Topic<(i32, Option<PartitionId>)>| {
         let mut known =
             |part: Option<PartitionId>| part.and_then(|part| seen.remove(&part)).unwrap_or(OffsetLookup::Absent);

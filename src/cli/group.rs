@@ -9,6 +9,7 @@ use super::broker::{BrokerArgs, explain};
 use super::reset::Reset;
 use super::table::{done, escape, json, or_dash, table, with_header};
 use crate::client::{self, ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use crate::engine::CollectBTree;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Group {
@@ -115,7 +116,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     let group = cluster.group(name).await?;
     let committed = if group.is_share { cluster.start_offsets(name).await } else { cluster.all_committed(name).await }?;
     let assigned = group.members.iter().flat_map(|member| member.assigned.iter().cloned());
-    let parts: BTreeSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
+    let parts: BTreeSet<PartitionName> = committed.keys().cloned().chain(assigned).collect_btree();
     let found = existing(cluster, &parts).await?;
     let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
@@ -146,7 +147,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
 /// Returns the partitions that still exist. A group can have offsets for deleted topics.
 async fn existing(cluster: &mut Cluster, parts: &BTreeSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
     let topics = cluster.topics().await?;
-    let found: BTreeSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect();
+    let found: BTreeSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect_btree();
     Ok(parts.intersection(&found).cloned().collect())
 }
 

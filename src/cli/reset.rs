@@ -11,6 +11,7 @@ use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
 use crate::duration::duration_ms;
+use crate::engine::CollectBTree;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Reset {
@@ -151,6 +152,6 @@ impl ResetPosition {
             .offsets(parts, all, OffsetSpec::Since(since.max(0)))
             .await
             .map_err(|failure| failure.to_string())?;
-        Ok(ends.into_iter().chain(found).collect())
+        Ok(ends.into_iter().chain(found).collect_btree())
     }
 }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
 use crate::config::HostPort;
+use crate::engine::CollectBTree;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
@@ -166,7 +167,8 @@ impl Cluster {
     ) -> Result<MetadataResponse, ClientError> {
         let request = MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false);
         let response = self.call_node(BOOTSTRAP_NODE, 4..=9, &request).await?;
-        self.nodes = response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect();
+        self.nodes =
+            response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect_btree();
         for topic in &response.topics {
             let name = topic.name.as_ref().map_or("", |name| name.as_str());
             let led =

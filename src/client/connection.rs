@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{ClientError, Login};
 use crate::auth::advice;
+use crate::engine::CollectBTree;
 use crate::wire::Api;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
@@ -63,7 +64,7 @@ impl Connection {
             return Err(ClientError::Refused { what: named::<ApiVersionsRequest>(), code: response.error_code });
         }
         let rows = response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
-        connection.served = rows.collect();
+        connection.served = rows.collect_btree();
         Ok(connection)
     }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
+use crate::engine::CollectBTree;
 
 pub(super) const VARIABLE: &str = "ONCELOG_DEFAULTS";
 
@@ -35,7 +36,8 @@ pub(super) fn yield_to_user(sources: &mut SourceEntries, environment: &Environme
     let by_user = UserListeners::of(sources.entries.iter().filter(|entry| !is_default(entry)));
     let gone =
         |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.keeps_default(name, entry));
-    let gone = sources.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<BTreeSet<_>>();
+    let gone =
+        sources.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect_btree::<BTreeSet<_>>();
     let published = if by_user.is_secure { Vec::new() } else { published(&sources.entries, &by_user.ports) };
     sources.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
     sources.entries.extend(published);

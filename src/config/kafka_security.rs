@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::kafka_env::Variable;
 use super::sources::{Entry, Origin, SourceEntries, entry, unquoted};
 use super::{ConfigError, Protocol, listeners};
+use crate::engine::CollectBTree;
 
 /// Properties and the settings that they become.
 pub(super) const PROPERTIES: &[(&str, &str)] = &[
@@ -44,10 +45,10 @@ pub(super) struct RequestedSecurity {
 impl RequestedSecurity {
     /// Returns `None` if all listeners are plaintext and ACLs are off.
     pub(super) fn of(entries: &[Entry]) -> Option<Self> {
-        let winners: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect();
+        let winners: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect_btree();
         let protocols: Vec<_> = winners.values().filter_map(|entry| listeners::secure_protocol(entry)).collect();
         let set = winners.values().filter(|entry| entry.value.to_bool() != Some(false));
-        let keys: BTreeSet<_> = set.map(|entry| entry.key.clone()).collect();
+        let keys: BTreeSet<_> = set.map(|entry| entry.key.clone()).collect_btree();
         (!protocols.is_empty() || keys.contains("acl.enabled")).then_some(Self { protocols, keys })
     }
 

@@ -7,6 +7,7 @@ use super::address::{Advertised, HostPort};
 use super::sources::{Entry, Environment, Origin};
 use super::values::Values;
 use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
+use crate::engine::CollectBTree;
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -133,7 +134,7 @@ pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
 pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<Listeners, ConfigError> {
     let mut open = Listeners::default();
     let fields = || values.entries().filter_map(|entry| parts(&entry.key));
-    for written in fields().map(|(name, _)| name).collect::<BTreeSet<_>>() {
+    for written in fields().map(|(name, _)| name).collect_btree::<BTreeSet<_>>() {
         let Some(name) = ListenerName::read(written) else {
             return Err(ConfigError(format!("listeners.{written} cannot be a name: write only a-z and 0-9")));
         };

@@ -13,6 +13,7 @@ use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
 use super::table::{find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
+use crate::engine::CollectBTree;
 
 /// The process's environment. It is passed as an argument so that tests can supply their own.
 #[derive(Clone, Default)]
@@ -32,7 +33,7 @@ impl Environment {
     pub fn of_process() -> Self {
         let vars = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-            .collect();
+            .collect_btree();
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
         let memory = available(&|path| std::fs::read_to_string(path).ok());

@@ -25,6 +25,7 @@ pub mod access;
 pub mod batch;
 pub mod catalog;
 pub mod client_metrics;
+mod collect;
 pub mod compaction;
 pub mod coordinator;
 pub mod fetch;
@@ -39,6 +40,7 @@ pub mod refusal;
 mod shared_map;
 pub mod txn;
 
+pub use collect::CollectBTree;
 pub use ids::{
     Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
     TopicKey, TopicName, TransactionalId,

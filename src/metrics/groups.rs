@@ -10,8 +10,8 @@ use super::labels::{Delivery, Label};
 use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
-use crate::engine::GroupId;
 use crate::engine::group::share::Tally;
+use crate::engine::{CollectBTree, GroupId};
 
 /// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -103,7 +103,7 @@ impl Groups {
         let mut labeled = self.labeled.lock();
         let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
         lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
-        let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
+        let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect_btree();
         labeled.retain(|group| existing.contains(group));
         for (group, _) in lags.iter().filter(|(group, _)| is_label(group)) {
             if labeled.len() < CAP {

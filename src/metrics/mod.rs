@@ -57,6 +57,7 @@ pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, ListenerName};
+use crate::engine::CollectBTree;
 use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
@@ -275,7 +276,7 @@ impl Fetches {
 /// Returns the values of the `listener` label. `external` and `internal` are always included for dashboards.
 fn listeners(config: &Config) -> BTreeSet<ListenerName> {
     let always = [ListenerName::External, ListenerName::Internal];
-    always.into_iter().chain(config.listeners.iter().map(|(name, _)| name.clone())).collect()
+    always.into_iter().chain(config.listeners.iter().map(|(name, _)| name.clone())).collect_btree()
 }
 
 /// Registers the constant `_info` gauges.

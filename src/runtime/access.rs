@@ -8,11 +8,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::config::Authorizer;
-use crate::engine::Refusal;
 use crate::engine::access::{
     Access, AccessError, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, SaltSecret,
 };
 use crate::engine::quota::QuotaChange;
+use crate::engine::{CollectBTree, Refusal};
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, Reply};
 
@@ -36,7 +36,7 @@ impl Broker {
     #[must_use]
     pub fn with_authorizer(mut self, settings: &Authorizer) -> Self {
         self.policy = settings.enabled.then(|| Policy {
-            super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
+            super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect_btree(),
             allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
         });
         self

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use crate::clock::Clock;
 use crate::engine::log::segments::parse_file_name;
-use crate::engine::{Now, Offset, PartitionId, TopicId};
+use crate::engine::{CollectBTree, Now, Offset, PartitionId, TopicId};
 use crate::runtime::broker::Broker;
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::messages::{CoordinatorMessage, PartitionMessage};
@@ -332,5 +332,5 @@ impl Broker {
 fn unopened(router: &Router) -> BTreeMap<PartitionId, FilesLookup> {
     let starts = router.partitions.starts();
     let slots = router.partitions.all().into_iter();
-    slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect()
+    slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect_btree()
 }

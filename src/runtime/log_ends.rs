@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{CollectBTree, Offset, PartitionId};
 use crate::runtime::broker::Broker;
 use crate::runtime::partition::published::{Availability, Published};
 use crate::runtime::router::Router;
@@ -36,7 +36,7 @@ impl Broker {
     pub async fn closed_ends(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
         let router = Arc::clone(self.router());
         let scan = move || -> BTreeMap<PartitionId, LogEnds> {
-            parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect()
+            parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect_btree()
         };
         tokio::task::spawn_blocking(scan).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the scan of partition end offsets failed");

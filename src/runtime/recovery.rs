@@ -12,7 +12,7 @@ use crate::engine::coordinator::recover::Reconciled;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{Grant, MarkerRequest};
 use crate::engine::txn::end::{MarkerState, PendingMarkers, after_failure};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer};
+use crate::engine::{CollectBTree, Now, Offset, Outcome, PartitionId, Producer};
 use crate::runtime::events::Event;
 use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
@@ -138,7 +138,7 @@ impl PartitionRecovery<'_> {
         let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
         let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && !self.clean);
-        pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
+        pending.chain(open).chain(unclean.map(|(part, _)| part)).collect_btree()
     }
 
     /// Returns the log ends that commit decisions prove to have been on disk.
@@ -264,7 +264,7 @@ fn is_completed(coordinator: &CoordinatorState, decision_id: u64) -> bool {
 impl OpenedPartition {
     /// Returns the transactions that are open in the log and have no marker in the backlog.
     fn undecided(&self) -> impl Iterator<Item = Producer> {
-        let pending: BTreeSet<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect();
+        let pending: BTreeSet<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect_btree();
         self.owner.open_transactions().into_iter().filter(move |open| !pending.contains(&open.id))
     }
 }

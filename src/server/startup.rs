@@ -36,12 +36,12 @@ use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared
 use crate::api::{self, Ctx, Handlers};
 use crate::clock::Clock;
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
-use crate::engine::TopicId;
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::coordinator::CoordinatorState;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
+use crate::engine::{CollectBTree, TopicId};
 use crate::http::admin::Ops;
 use crate::http::console;
 use crate::metrics::Metrics;
@@ -330,7 +330,7 @@ fn dirs(catalog: &Catalog) -> BTreeMap<String, TopicId> {
         let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
         (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
     };
-    catalog.iter().flat_map(of).collect()
+    catalog.iter().flat_map(of).collect_btree()
 }
 
 /// Step 7: connects the coordinator and the partitions through a router, and starts their threads.

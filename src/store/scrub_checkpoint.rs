@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{CollectBTree, Offset, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::names::SCRUB_FILE;
@@ -60,7 +60,7 @@ impl ScrubCheckpoint {
         let time = |field: &str| field.parse().ok().filter(|ms| *ms >= 0);
         let mut lines = text.lines().skip(1);
         let (began, finished) = lines.next()?.split_once(' ')?;
-        let (next, damaged) = (place(lines.next()?), lines.filter_map(place).collect());
+        let (next, damaged) = (place(lines.next()?), lines.filter_map(place).collect_btree());
         let found = Self { began_wall_ms: time(began), finished_wall_ms: time(finished), next, damaged };
         (found.to_text() == text).then_some(found)
     }

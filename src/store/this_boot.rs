@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::engine::PartitionId;
 use crate::engine::log::scan::Tail;
+use crate::engine::{CollectBTree, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File, read_file};
 use crate::store::names::THIS_BOOT;
@@ -51,7 +51,7 @@ impl BootNotes {
         let (Some(Some(first_new)), Some(commits)) = (numbers.next(), numbers.next()) else { return Ok(None) };
         Ok(Some(Self {
             first_new,
-            recovered: numbers.flatten().map(PartitionId).collect(),
+            recovered: numbers.flatten().map(PartitionId).collect_btree(),
             commits: commits.map_or(0, i64::cast_unsigned),
             end: records.as_flattened().len() as u64,
         }))

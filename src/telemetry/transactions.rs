@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::export::SpanCounts;
 use crate::engine::txn::end::EndCause;
-use crate::engine::{Outcome, PartitionId, Producer, TransactionalId};
+use crate::engine::{CollectBTree, Outcome, PartitionId, Producer, TransactionalId};
 use crate::runtime::events::{Decision, Event, NamedPartition};
 use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::MarkerStatus;
@@ -289,7 +289,7 @@ impl Decided {
         partitions: usize,
     ) -> Self {
         let first = named.iter().take(MAX_MARKERS);
-        let markers = first.map(|partition| (partition.part, Marker::at(partition.clone()))).collect();
+        let markers = first.map(|partition| (partition.part, Marker::at(partition.clone()))).collect_btree();
         Self { at, decision_id, outcome, cause, first_request: None, markers, partitions }
     }
 

@@ -12,7 +12,7 @@ use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-use crate::engine::Refusal;
+use crate::engine::{CollectBTree, Refusal};
 
 /// The largest metric or resource. Kafka's clients write about a hundred bytes for each.
 const MAX_MESSAGE_BYTES: usize = 32 << 10;
@@ -68,7 +68,7 @@ pub fn read(payload: &[u8], mut each: impl FnMut(Sample)) -> Result<(), Refusal>
     for_each_field(payload, RESOURCE_METRICS, |resource_metrics| {
         let mut shared = BTreeMap::new();
         for_each_field(resource_metrics, RESOURCE, |resource| {
-            shared = labels(decode::<Resource>(resource)?.attributes).collect();
+            shared = labels(decode::<Resource>(resource)?.attributes).collect_btree();
             Ok(())
         })?;
         for_each_field(resource_metrics, SCOPE_METRICS, |scope_metrics| {
@@ -120,7 +120,7 @@ fn samples(metric: Metric, shared: &BTreeMap<String, String>) -> impl Iterator<I
             number_data_point::Value::AsDouble(value) => value,
             number_data_point::Value::AsInt(value) => value as f64,
         };
-        let labels = shared.clone().into_iter().chain(labels(point.attributes)).collect();
+        let labels = shared.clone().into_iter().chain(labels(point.attributes)).collect_btree();
         Some(Sample { name: metric.name.clone(), kind, labels, value })
     })
 }

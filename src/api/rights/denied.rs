@@ -34,6 +34,7 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use super::DENIED;
 use crate::api::refused::refused;
 use crate::api::{Call, Ctx, HandlerResult};
+use crate::engine::CollectBTree;
 
 fn message() -> Option<StrBytes> {
     Some(StrBytes::from_static_str(DENIED))
@@ -89,7 +90,8 @@ pub(super) fn describe_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -
 pub(super) fn alter_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> HandlerResult {
     let request: AlterUserScramCredentialsRequest = call.decode()?;
     let deleted = request.deletions.into_iter().map(|deletion| deletion.name);
-    let users: BTreeSet<_> = deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect();
+    let users: BTreeSet<_> =
+        deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect_btree();
     let result = AlterUserScramCredentialsResult::default().with_error_code(code).with_error_message(message());
     let results = users.into_iter().map(|user| result.clone().with_user(user));
     call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect()))

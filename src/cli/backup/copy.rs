@@ -6,6 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use super::manifest::BackupFile;
+use crate::engine::CollectBTree;
 use crate::store::disk::{Disk, File, read_file};
 
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
@@ -71,7 +72,7 @@ fn sync_and_evict(copy: &dyn File) -> io::Result<()> {
 /// flush the writes of other programs and stall the broker.
 pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> {
     let parents = files.iter().filter_map(|file| Path::new(&file.path).parent()).chain([Path::new("")]);
-    let parents: Vec<&Path> = parents.collect::<BTreeSet<_>>().into_iter().collect();
+    let parents: Vec<&Path> = parents.collect_btree::<BTreeSet<_>>().into_iter().collect();
     let files: Vec<&Path> = files.iter().map(|file| Path::new(&file.path)).collect();
     let each = |paths: &[&Path], sync: &(dyn Fn(&Path) -> io::Result<()> + Sync)| {
         std::thread::scope(|scope| {

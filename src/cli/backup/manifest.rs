@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::META;
 use super::copy::describe;
+use crate::engine::CollectBTree;
 use crate::store::disk::{Disk, read_file};
 
 pub(super) const NAME: &str = "backup.json";
@@ -88,7 +89,8 @@ impl Manifest {
             return Err(format!("{META} is not among the files"));
         }
         // Each partition has at least its active segment.
-        let dirs: BTreeSet<&str> = self.files.iter().filter_map(|file| Some(file.path.split_once('/')?.0)).collect();
+        let dirs: BTreeSet<&str> =
+            self.files.iter().filter_map(|file| Some(file.path.split_once('/')?.0)).collect_btree();
         if dirs.len() != self.partitions {
             return Err(format!("it has files of {} partitions, and names {}", dirs.len(), self.partitions));
         }

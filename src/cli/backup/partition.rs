@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use super::copy::{CancelCheck, copy, read, write};
 use super::manifest::BackupFile;
-use crate::engine::TopicId;
 use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
 use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
+use crate::engine::{CollectBTree, TopicId};
 use crate::http::admin::backup::PartitionFiles;
 use crate::store::disk::Disk;
 use crate::store::log::TxnIndexCopies;
@@ -55,7 +55,7 @@ impl<'a> PartitionCopy<'a> {
         for name in whole.collect::<Vec<_>>() {
             self.copy_small(name)?;
         }
-        let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
+        let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect_btree();
         // Verifying the copy names any other segment that is missing.
         if self.files.end.is_none() && !segments.contains(&active) {
             return Err(format!("{}/{} is not there any more", self.files.dir, file_name(active, FileKind::Log)));

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::plan::Plan;
+use crate::engine::CollectBTree;
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, ReplaceError, replace_file};
@@ -35,8 +36,8 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     // A log that an interrupted repair has changed stays listed until a plan for it is complete.
     let waiting = plan.logs.iter().filter(|log| !log.plan.is_complete(plan.losses));
     let waiting: BTreeSet<&PathBuf> =
-        waiting.map(|log| &log.dir).filter(|dir| plan.interrupted.contains(*dir)).collect();
-    list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect())?;
+        waiting.map(|log| &log.dir).filter(|dir| plan.interrupted.contains(*dir)).collect_btree();
+    list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect_btree())?;
     let mut rows = Rows::default();
     for log in &plan.logs {
         let (files, backup) = ((disk, log.dir.as_path()), plan.backup.zip(log.backup_dir.as_deref()));

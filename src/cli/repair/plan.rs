@@ -10,7 +10,7 @@ use crate::cli::verify::{Checker, StoredPartition};
 use crate::clock::Clock;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::is_nearly;
-use crate::engine::{Offset, Outcome, PartitionId};
+use crate::engine::{CollectBTree, Offset, Outcome, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::journal::needed_lengths;
@@ -115,7 +115,7 @@ impl<'a> Plan<'a> {
         found: &InspectedMeta,
         clock: &Clock,
     ) -> Result<Vec<Finding>, StoreError> {
-        let repaired: BTreeSet<PartitionId> = self.complete().map(|log| log.id).collect();
+        let repaired: BTreeSet<PartitionId> = self.complete().map(|log| log.id).collect_btree();
         let (checker, mut left) = (Checker::new(view, found)?, Vec::new());
         let mut progress = checker.progress(clock);
         for part in checker.parts.iter().filter(|part| repaired.contains(&part.id)) {
@@ -146,8 +146,8 @@ fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &Partiti
         facts: checker.facts(part, row),
         is_transactional: row.transactional,
         decided: decided.collect(),
-        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect(),
-        chosen: chosen.collect(),
+        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect_btree(),
+        chosen: chosen.collect_btree(),
     }
 }
 
@@ -174,7 +174,7 @@ fn short_segments(
 
 fn interrupted(disk: &dyn Disk) -> Result<BTreeSet<PathBuf>, StoreError> {
     match read_file(disk, Path::new(REPAIR_UNFINISHED), u64::MAX) {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).split('\n').map(PathBuf::from).collect()),
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).split('\n').map(PathBuf::from).collect_btree()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
         Err(error) => Err(StoreError::from_read(REPAIR_UNFINISHED, &error)),
     }

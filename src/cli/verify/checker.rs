@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::report::Progress;
 use super::transactions::Transactions;
 use crate::clock::Clock;
-use crate::engine::PartitionId;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::{CollectBTree, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::journal::{self, ReplayedLog, StoredJournal};
@@ -42,7 +42,7 @@ impl<'a> Checker<'a> {
         let mut replayed =
             journal::apply_all(disk, found.journal.as_ref().unwrap_or(&StoredJournal::default()), &found.rows)?;
         let rows: BTreeMap<PartitionId, &PartitionRow> =
-            found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+            found.rows.parts.iter().map(|(part, row)| (*part, row)).collect_btree();
         let parts = (found.rows.topics.iter())
             .flat_map(|topic| topic.numbered_parts().map(move |(index, id)| (topic, id, index)))
             .map(|(topic, id, index)| {
@@ -111,7 +111,7 @@ impl<'a> Checker<'a> {
     /// Reports the directories that hold records but belong to no partition.
     pub(crate) fn unknown_dirs(&self) -> Result<Vec<Finding>, StoreError> {
         let (disk, starts) = (&*self.disk, &self.found.boot.starts);
-        let known: BTreeSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect();
+        let known: BTreeSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect_btree();
         let unknown =
             dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));
         let classify = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, starts) {

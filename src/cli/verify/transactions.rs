@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::engine::partition::OpenTransaction;
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{Txn, TxnState};
-use crate::engine::{Offset, Outcome, PartitionId, TransactionalId};
+use crate::engine::{CollectBTree, Offset, Outcome, PartitionId, TransactionalId};
 use crate::store::log::Finding;
 use crate::store::meta::InspectedMeta;
 
@@ -33,7 +33,7 @@ impl<'a> Transactions<'a> {
             }
         }
         Self {
-            by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect(),
+            by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect_btree(),
             pending,
             reached,
             may_lack_rows: !found.boot.clean && found.refused.is_none() && found.journal.is_ok(),

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::engine::Refusal;
 use crate::engine::catalog::describe::ConfigType;
 use crate::engine::catalog::keys::list_items;
 use crate::engine::catalog::settings::{check_length, excerpt, invalid, known};
 use crate::engine::catalog::{BrokerLevels, CatalogError, TopicSettings};
+use crate::engine::{CollectBTree, Refusal};
 
 #[cfg(test)]
 mod tests;
@@ -68,7 +68,7 @@ impl TopicSettings {
                     next.set(key, &list.join(","))?
                 }
                 AlterOp::Subtract(items) => {
-                    let gone: BTreeSet<_> = short_list(key, items)?.into_iter().collect();
+                    let gone: BTreeSet<_> = short_list(key, items)?.into_iter().collect_btree();
                     let mut list = next.list(key, levels)?;
                     list.retain(|item| !gone.contains(item));
                     next.set(key, &list.join(","))?
@@ -113,7 +113,7 @@ fn short_list(key: &str, items: &str) -> Result<Vec<String>, CatalogError> {
 
 /// Appends the items that the list does not have yet.
 fn appended(mut list: Vec<String>, items: &[String]) -> Vec<String> {
-    let mut present: BTreeSet<String> = list.iter().cloned().collect();
+    let mut present: BTreeSet<String> = list.iter().cloned().collect_btree();
     for item in items {
         if present.insert(item.clone()) {
             list.push(item.clone());

@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use crate::engine::Refusal;
 use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
 use crate::engine::catalog::create::no_such_topic;
 use crate::engine::catalog::keys::{ConfigKey, Fallback};
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
+use crate::engine::{CollectBTree, Refusal};
 
 #[cfg(test)]
 mod tests;
@@ -263,7 +263,7 @@ fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntr
 
 /// Returns only the dynamic cluster-wide defaults.
 fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
-    let given: BTreeSet<&str> = defaults.levels.dynamic_default.keys().map(String::as_str).collect();
+    let given: BTreeSet<&str> = defaults.levels.dynamic_default.keys().map(String::as_str).collect_btree();
     let set = all_fallbacks().filter(|(_, fallback)| given.contains(fallback.name) && wanted.has(fallback.name));
     let mut entries: Vec<_> = set
         .map(|(key, fallback)| {

@@ -7,10 +7,10 @@ use std::ops::RangeInclusive;
 use regex_lite::{Regex, RegexBuilder};
 
 use super::{ClientInstance, DEFAULT_INTERVAL_MS};
-use crate::engine::Refusal;
 use crate::engine::catalog::{
     AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
 };
+use crate::engine::{CollectBTree, Refusal};
 
 const INTERVAL: &str = "interval.ms";
 const MATCH: &str = "match";
@@ -94,7 +94,7 @@ impl Subscription {
                 }
                 AlterOp::Subtract(gone) => {
                     check_length(&key, &gone)?;
-                    let gone: BTreeSet<_> = items(&gone).collect();
+                    let gone: BTreeSet<_> = items(&gone).collect_btree();
                     joined(items(&before).filter(|item| !gone.contains(item)))
                 }
             };

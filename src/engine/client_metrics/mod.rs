@@ -9,6 +9,8 @@ mod reports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::engine::CollectBTree;
+
 pub use config::Subscription;
 pub use reports::{Report, Reports};
 
@@ -75,7 +77,7 @@ impl Subscriptions {
         }
         let subscription_id =
             crc32c::crc32c(format!("{} {interval_ms} {metrics:?}", client.id).as_bytes()).cast_signed();
-        Requested { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect(), interval_ms }
+        Requested { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect_btree(), interval_ms }
     }
 
     pub(super) fn set(&mut self, name: String, subscription: Arc<Subscription>) {

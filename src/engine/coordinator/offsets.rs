@@ -11,7 +11,7 @@ use super::rows::{RowKey, RowValue};
 use crate::engine::group::share::Window;
 use crate::engine::group::{AnyGroup, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
-use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
+use crate::engine::{CollectBTree, GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
 
 pub type OffsetKey = (GroupId, PartitionId);
 
@@ -222,7 +222,9 @@ impl CoordinatorState {
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),
                 reads: GroupTopics::of(group),
-                offsets: offsets.chain(self.windows_of(id).map(|(part, window)| (part, start_of(window)))).collect(),
+                offsets: offsets
+                    .chain(self.windows_of(id).map(|(part, window)| (part, start_of(window))))
+                    .collect_btree(),
                 pending: pending.remove(id).unwrap_or_default(),
             })
         };

@@ -12,7 +12,7 @@ use crate::engine::group::share::{
     AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, ShareSession, Tally, Ticket, Window,
 };
 use crate::engine::group::{GroupConfig, GroupSettings};
-use crate::engine::{Now, PartitionId, Refusal, ReplyTo};
+use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo};
 
 /// Kafka's default of `group.share.max.share.sessions`.
 const MAX_SESSIONS: usize = 2_000;
@@ -100,7 +100,7 @@ impl CoordinatorState {
         if request.epoch != SessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
             return Ok(session);
         }
-        let mut parts: BTreeSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect();
+        let mut parts: BTreeSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect_btree();
         for part in &request.forgotten {
             parts.remove(part);
         }

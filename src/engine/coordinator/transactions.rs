@@ -20,7 +20,9 @@ use crate::engine::txn::end::{
 };
 use crate::engine::txn::init::{InitRequest, InitStep, init};
 use crate::engine::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
-use crate::engine::{GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{
+    CollectBTree, GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId,
+};
 
 /// The result of [`CoordinatorState::add_to_txn`], from which the partitions' grants are built.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -323,7 +325,7 @@ impl CoordinatorState {
                 let end = sealed.get(part).copied().flatten()?;
                 Some((*part, PendingMarker { sealed_end: end, state: due }))
             })
-            .collect();
+            .collect_btree();
         if parts.is_empty() {
             for (key, committed) in &offsets {
                 self.publish_offset(key, committed);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
-use crate::engine::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
+use crate::engine::{CollectBTree, MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
 /// Why a member was removed from its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -170,7 +170,7 @@ impl Group {
 
     pub(super) fn restart_sessions(&mut self, now: Now) {
         let ends = |m: &Member| now.mono_ms.saturating_add(i64::from(m.session_timeout_ms));
-        self.sessions = Arc::new(self.roster.iter().map(|m| (m.id.clone(), ends(m))).collect());
+        self.sessions = Arc::new(self.roster.iter().map(|m| (m.id.clone(), ends(m))).collect_btree());
     }
 }
 
@@ -181,7 +181,7 @@ impl GroupStep {
         let gone: Vec<MemberId> = group.sessions.iter().filter(silent).map(|(id, _)| id.clone()).collect();
         if group.pending.values().any(|until| *until <= now.mono_ms) {
             let in_time = group.pending.iter().filter(|(_, until)| **until > now.mono_ms);
-            let in_time: BTreeMap<MemberId, i64> = in_time.map(|(id, until)| (id.clone(), *until)).collect();
+            let in_time: BTreeMap<MemberId, i64> = in_time.map(|(id, until)| (id.clone(), *until)).collect_btree();
             group.pending = Arc::new(in_time);
         }
         for id in &gone {

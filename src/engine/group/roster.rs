@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::{InstanceId, MemberId};
+use crate::engine::{CollectBTree, InstanceId, MemberId};
 
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Member {
     }
 
     fn protocol_names(&self) -> BTreeSet<&str> {
-        self.protocols.iter().map(|(name, _)| name.as_str()).collect()
+        self.protocols.iter().map(|(name, _)| name.as_str()).collect_btree()
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Roster {
 impl Roster {
     pub(super) fn of(members: &Arc<Members>) -> Self {
         let holder = |m: &Arc<Member>| m.instance.clone().map(|instance| (instance, m.id.clone()));
-        Self { members: Arc::clone(members), statics: Arc::new(members.values().filter_map(holder).collect()) }
+        Self { members: Arc::clone(members), statics: Arc::new(members.values().filter_map(holder).collect_btree()) }
     }
 
     pub(super) fn shared(&self) -> Arc<Members> {
@@ -76,7 +76,7 @@ impl Roster {
     }
 
     pub(super) fn ids(&self) -> BTreeSet<MemberId> {
-        self.members.keys().cloned().collect()
+        self.members.keys().cloned().collect_btree()
     }
 
     /// Returns the member that holds an instance id.
@@ -108,7 +108,7 @@ impl Roster {
 
     /// Sets all assignments. A member that is not listed gets an empty one, and unknown ids are ignored (G-444).
     pub(super) fn assign(&mut self, assignments: &[(MemberId, Bytes)]) {
-        let given: BTreeMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect();
+        let given: BTreeMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect_btree();
         for (id, member) in Arc::make_mut(&mut self.members) {
             let assignment = given.get(id).map(|bytes| (*bytes).clone()).unwrap_or_default();
             if member.assignment != assignment {
@@ -129,7 +129,7 @@ impl Roster {
             let count = supporters.entry(name).or_default();
             *count = count.saturating_add(1);
         }
-        supporters.into_iter().filter(|(_, count)| *count == self.len()).map(|(name, _)| name).collect()
+        supporters.into_iter().filter(|(_, count)| *count == self.len()).map(|(name, _)| name).collect_btree()
     }
 
     /// Whether one of `protocols` is supported by every member (G-413).

@@ -26,7 +26,7 @@ use producers::{ProducerEntry, Producers};
 
 use crate::engine::batch::{Header, marker};
 use crate::engine::compaction::LastWrite;
-use crate::engine::{Epoch, Now, Offset};
+use crate::engine::{CollectBTree, Epoch, Now, Offset};
 
 /// One partition's state, without its records. The methods are grouped by job:
 ///
@@ -136,7 +136,7 @@ impl Partition {
         let last = |entry: &ProducerEntry| {
             entry.recent.newest().map_or(LastWrite::Marker(entry.epoch), |batch| LastWrite::Batch(batch.last_offset))
         };
-        self.producers.iter().map(|(id, entry)| (*id, last(entry))).collect()
+        self.producers.iter().map(|(id, entry)| (*id, last(entry))).collect_btree()
     }
 
     /// Removes producers that have been idle for `expiration_ms` and have no open transaction (T-362).

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Direction, Entity, Name, Rates};
-use crate::engine::Refusal;
+use crate::engine::{CollectBTree, Refusal};
 
 pub(super) const USER: &str = "user";
 pub(super) const CLIENT_ID: &str = "client-id";
@@ -33,7 +33,7 @@ impl QuotaChange {
     /// Returns whom the entry is for, or `None` for an address, which never has a quota.
     pub(in crate::engine) fn entity(&self) -> Result<Option<Entity>, QuotaError> {
         let parts: BTreeMap<&str, Option<&str>> =
-            self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect();
+            self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect_btree();
         let is_address = parts.keys().eq([&IP]);
         let is_client = !parts.is_empty() && parts.keys().all(|kind| [USER, CLIENT_ID].contains(kind));
         if parts.len() < self.entity.len() || !(is_address || is_client) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Ops;
-use crate::engine::{Offset, PartitionId, TopicName};
+use crate::engine::{CollectBTree, Offset, PartitionId, TopicName};
 use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
 use crate::runtime::messages::CoordinatorGauges;
 use crate::runtime::partition::published::{Availability, Published};
@@ -110,7 +110,7 @@ impl Ops {
                 self.violated(Invariant::WatermarkMovedBack, *part, view);
             }
         }
-        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect();
+        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect_btree();
     }
 
     fn violated(&self, invariant: Invariant, part: PartitionId, view: &Published) {

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::Ops;
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
-use crate::engine::{GroupId, Offset, PartitionId, TopicName};
+use crate::engine::{CollectBTree, GroupId, Offset, PartitionId, TopicName};
 use crate::metrics::{GroupGauges, GroupLag};
 use crate::runtime::log_ends::LogEnds;
 
@@ -73,10 +73,10 @@ impl Ops {
     pub(super) async fn set_lag_gauges(&self) -> bool {
         let Some(groups) = self.group_offsets().await else { return false };
         let catalog = self.broker.catalog();
-        let topics: BTreeSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
+        let topics: BTreeSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect_btree();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
         let committed = groups.values().flat_map(|group| &group.offsets).map(|(part, _)| part);
-        let parts: BTreeSet<PartitionId> = shared.chain(committed).copied().collect();
+        let parts: BTreeSet<PartitionId> = shared.chain(committed).copied().collect_btree();
         let ends = self.ends_of(parts.into_iter().collect()).await;
         if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
             tracing::warn!(%error, "cannot export group lag");
@@ -146,7 +146,7 @@ impl Ops {
             }
             Some((*part, served.or_else(|| unloaded.get(part).copied())?))
         };
-        parts.iter().filter_map(known).collect()
+        parts.iter().filter_map(known).collect_btree()
     }
 }
 

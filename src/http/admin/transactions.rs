@@ -10,7 +10,7 @@ use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::clients::LastClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::{Now, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{CollectBTree, Now, PartitionId, Producer, Refusal, TransactionalId};
 use crate::http::response::json;
 use crate::http::v1::{
     Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
@@ -121,10 +121,10 @@ impl Ops {
         let total = held.len();
         held.truncate(MAX_BLOCKED_LISTED);
         let producers: BTreeSet<i64> =
-            held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect();
+            held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect_btree();
         let owners = self.broker.describe_owners(producers.into_iter().collect()).await.ok()?;
         let owners: BTreeMap<i64, TxnDescription> =
-            owners.into_iter().map(|described| (described.producer.id, described)).collect();
+            owners.into_iter().map(|described| (described.producer.id, described)).collect_btree();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let items = held.into_iter().filter_map(|(part, view)| {
             let location = named(&catalog, part)?;

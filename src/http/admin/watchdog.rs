@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
 use crate::engine::access::Permissions;
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{CollectBTree, Offset, PartitionId};
 use crate::http::v1::BlockedPartition;
 
 /// How long consumers may be blocked before a warning is logged.
@@ -74,8 +74,8 @@ impl Ops {
         let views =
             self.broker.router().partitions.all().into_iter().map(|(part, slot)| (part, slot.shared.published()));
         let long = views.filter(|(_, view)| holds_back(view) && held_ms(view, now.wall_ms) >= BLOCKED_WARNING_MS);
-        let held: BTreeSet<Hold> = long.map(|(part, view)| (part, view.last_stable)).collect();
-        let fresh: BTreeSet<Hold> = held.difference(logged).copied().collect();
+        let held: BTreeSet<Hold> = long.map(|(part, view)| (part, view.last_stable)).collect_btree();
+        let fresh: BTreeSet<Hold> = held.difference(logged).copied().collect_btree();
         *logged = held;
         if fresh.is_empty() {
             return 0;

@@ -15,7 +15,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::AssignmentMode;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetReset};
-use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+use crate::engine::{CollectBTree, GroupId, Offset, PartitionId, Refusal};
 use crate::http::Caller;
 use crate::http::admin::lags::behind;
 use crate::http::admin::transactions::is_visible;
@@ -194,8 +194,10 @@ impl Console {
         let (lags, group) = self
             .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group))
             .await?;
-        let holders: BTreeMap<_, _> =
-            blocked.iter().map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder)).collect();
+        let holders: BTreeMap<_, _> = blocked
+            .iter()
+            .map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder))
+            .collect_btree();
         let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
         for member in &group.description.members {
             let mut assigned =
@@ -239,7 +241,7 @@ impl Console {
     }
 
     async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartitionId, LogEnds> {
-        let parts: BTreeSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
+        let parts: BTreeSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect_btree();
         self.ops.ends_of(parts.into_iter().collect()).await
     }
 
@@ -273,7 +275,7 @@ impl Console {
             };
             (Some(*ends), counted.unwrap_or(lag))
         };
-        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
+        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect_btree()
     }
 
     /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
@@ -340,10 +342,10 @@ fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
 /// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
 /// for.
 fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartitionId> {
-    let mut parts: BTreeSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
+    let mut parts: BTreeSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect_btree();
     if group.reads.assigned == AssignmentMode::ByGroup {
         let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
-        let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect();
+        let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect_btree();
         parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts));
     }
     parts
@@ -360,7 +362,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
         generation: group.generation,
         diagnosis: diagnose(group, lags),
         members,
-        topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
+        topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect_btree(),
         lag: Lag {
             lag_stable: sum(|lag| lag.lag_stable),
             lag_high_watermark: sum(|lag| lag.lag_high_watermark),

@@ -14,7 +14,7 @@ use super::items::Item;
 use super::scan::Cursor;
 use crate::engine::log::outline::{TxnExtent, extents};
 use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal};
+use crate::engine::{CollectBTree, Offset, Outcome, PartitionId, Producer, Refusal};
 use crate::http::Caller;
 use crate::runtime::broker::{Broker, Readable};
 use crate::runtime::history::{InPartition, Timeline};
@@ -72,7 +72,7 @@ pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<OpenTxns,
     let producers = broker.describe_producers(log.part()).await?.into_iter();
     let open =
         producers.filter_map(|state| Some((state.current_txn_start?, Producer { id: state.id, epoch: state.epoch })));
-    Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect()))
+    Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect_btree()))
 }
 
 /// Returns the transactions of these items, and the open ones of these partitions. This function blocks.
@@ -87,7 +87,8 @@ pub(super) fn find(
     for (cursor, open) in cursors.iter().zip(open) {
         let finder = TxnFinder { broker, cursor, open, max: MAX_HEADS / cursors.len(), deadline };
         let rows = items.iter().filter(|item| item.partition == cursor.index);
-        let on_page = finder.of_rows(&rows.filter_map(|item| Some((item.offset, item.txn_producer?))).collect())?;
+        let on_page =
+            finder.of_rows(&rows.filter_map(|item| Some((item.offset, item.txn_producer?))).collect_btree())?;
         let others = finder.open_beside(&on_page, limit)?;
         limit -= others.len();
         all.extend(on_page.into_iter().chain(others));
@@ -228,11 +229,14 @@ impl Console {
         if txns.is_empty() {
             return Ok(());
         }
-        let producers: BTreeSet<i64> = txns.iter().map(|txn| txn.producer_id).collect();
+        let producers: BTreeSet<i64> = txns.iter().map(|txn| txn.producer_id).collect_btree();
         let mut owners = self.broker.describe_owners(producers.into_iter().collect()).await?;
         owners.retain(|owner| caller.sees_transaction(owner.id.as_str()));
-        let starts: BTreeMap<_, _> =
-            txns.iter().enumerate().map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at)).collect();
+        let starts: BTreeMap<_, _> = txns
+            .iter()
+            .enumerate()
+            .map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at))
+            .collect_btree();
         let position = |timeline: &Timeline, here: &InPartition| {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)

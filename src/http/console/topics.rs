@@ -16,7 +16,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartitionId, TopicName};
+use crate::engine::{CollectBTree, PartitionId, TopicName};
 use crate::http::Caller;
 use crate::http::admin::gauges::{held_ms, holds_back};
 use crate::http::v1::{MAX_LIMIT, Page};
@@ -145,7 +145,7 @@ impl Console {
 
     async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> ApiResult {
         let indexes: BTreeMap<PartitionId, i32> =
-            self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
+            self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect_btree();
         let mut offsets = self.broker.visible_offsets().await?;
         offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
         let items = offsets.iter().take(MAX_LIMIT).map(|((group, part), seen)| {
@@ -162,7 +162,7 @@ impl Console {
         }
         let all = self.broker.router().partitions.all().into_iter().map(|(part, _)| part).collect();
         let used = self.broker.disk_use(all).await?;
-        let parts = Arc::new(used.parts.into_iter().collect());
+        let parts = Arc::new(used.parts.into_iter().collect_btree());
         Ok(cached.insert(Sizes { taken: Instant::now(), disk: used.disk, parts }).clone())
     }
 
@@ -194,7 +194,7 @@ impl Console {
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
         let mut groups = BTreeMap::new();
-        let readers: BTreeSet<_> = committed.chain(subscribed).collect();
+        let readers: BTreeSet<_> = committed.chain(subscribed).collect_btree();
         for (topic, _) in readers.into_iter().filter(|(_, group)| caller.sees_group(group.as_str())) {
             *groups.entry(topic.clone()).or_default() += 1;
         }

@@ -12,7 +12,7 @@ use crate::engine::group::STATE_NAMES;
 use crate::engine::quota::QuotaChange;
 use crate::engine::txn::LAST_EPOCH;
 use crate::engine::txn::end::MarkerState;
-use crate::engine::{Now, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
+use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
 use crate::runtime::access::AccessChange;
 use crate::runtime::events::Event;
 use crate::runtime::messages::{
@@ -192,7 +192,7 @@ impl Coordinator {
             AccessChange::CreateAcls(acls) => self.create_acls(acls, audit),
             AccessChange::DeleteAcls(filters) => {
                 let matched = self.state.delete_acls(filters);
-                let deleted: BTreeSet<&Acl> = matched.iter().flatten().flatten().collect();
+                let deleted: BTreeSet<&Acl> = matched.iter().flatten().flatten().collect_btree();
                 deleted.into_iter().for_each(|acl| audit(format!("ACL deleted: {acl}")));
                 matched.map_or_else(Reply::Refused, Reply::AclsDeleted)
             }

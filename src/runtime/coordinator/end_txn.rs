@@ -40,7 +40,7 @@ use crate::engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
 use crate::engine::txn::{Addition, Txn, TxnClaim};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use crate::engine::{CollectBTree, Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::FencingReason;
 use crate::runtime::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
@@ -217,7 +217,7 @@ impl Coordinator {
             turn.at_once.push(Outgoing::Partition(*part, message));
         }
         let state = if skips_seals { SealState::Durable(Offset::MAX) } else { SealState::Requested };
-        let seals = parts.iter().map(|part| (*part, state)).collect();
+        let seals = parts.iter().map(|part| (*part, state)).collect_btree();
         let (requests, requested_mono_ms) = (vec![request], now.mono_ms);
         let ending =
             Ending { number, round, producer_id, seals, requests, retry_mono_ms: None, tries: 0, requested_mono_ms };
@@ -293,7 +293,7 @@ impl Ending {
             SealState::Requested | SealState::Gone => None,
             SealState::Closed(end) | SealState::Durable(end) => Some(*end),
         };
-        self.seals.iter().map(|(part, state)| (*part, end(state))).collect()
+        self.seals.iter().map(|(part, state)| (*part, end(state))).collect_btree()
     }
 }
 

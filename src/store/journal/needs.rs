@@ -6,7 +6,7 @@ use super::format::Entry;
 use super::replay::{names, parse_kept_name};
 use super::stored::StoredJournal;
 use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{CollectBTree, Offset, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -18,7 +18,7 @@ pub fn needed_lengths(
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, BTreeMap<Offset, u64>>, StoreError> {
     let synced: BTreeMap<PartitionId, Offset> =
-        rows.parts.iter().map(|(part, row)| (*part, row.point.map_or(0, |point| point.synced_offset))).collect();
+        rows.parts.iter().map(|(part, row)| (*part, row.point.map_or(0, |point| point.synced_offset))).collect_btree();
     let mut needed: BTreeMap<PartitionId, BTreeMap<Offset, u64>> = BTreeMap::new();
     let mut written: BTreeMap<(PartitionId, Offset), u64> = BTreeMap::new();
     let mut visit = |entry: Entry<&[u8]>| {

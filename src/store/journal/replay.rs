@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::format::{self, Entry, GroupHeader};
 use super::stored::StoredJournal;
 use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{CollectBTree, Offset, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::log::{Redo, displaced, stored_dir};
@@ -89,8 +89,8 @@ fn apply(
     rows: &LoadedRows,
     ends: Ends,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
-    let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+    let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect_btree();
+    let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect_btree();
     let mut logs: BTreeMap<PartitionId, (Redo, ReplayedLog)> = BTreeMap::new();
     let displaced = displaced(&**disk, &rows.topics)?;
     stored.each(&mut |entry| {

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use crate::engine::TopicId;
 use crate::engine::log::epochs::{partition_metadata, read_partition_metadata};
 use crate::engine::log::segments::{FileKind, deleted_dir, is_deleted_dir, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs};
+use crate::engine::{CollectBTree, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::log::checkpoint::replace;
@@ -123,7 +123,7 @@ pub fn remove_leftovers(
             Err(_) => leftovers.kept.push(name.clone()),
         }
     }
-    let topics: BTreeSet<TopicId> = known.values().copied().collect();
+    let topics: BTreeSet<TopicId> = known.values().copied().collect_btree();
     let mut unknown = Vec::new();
     for name in names.iter().filter(|name| is_partition(name) && !known.contains_key(*name)) {
         if let Ok(DirOwner::Topic(topic)) = dir_owner(disk, Path::new(name))

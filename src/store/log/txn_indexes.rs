@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::engine::log::Entry;
 use crate::engine::log::segments::FileKind;
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset};
+use crate::engine::{CollectBTree, Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::read_file;
 use crate::store::log::checkpoint::replace;
@@ -217,5 +217,5 @@ pub(super) fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>
         Some((base, Counted { entries, sum: fields.next().and_then(|sum| u32::from_str_radix(sum, 16).ok()) }))
     };
     // A line with a checksum replaces the earlier one without.
-    Ok(text.lines().skip(2).filter_map(line).collect())
+    Ok(text.lines().skip(2).filter_map(line).collect_btree())
 }

@@ -35,6 +35,7 @@ use rusqlite::Connection;
 use super::disk::{Disk, File, write_and_sync};
 use super::space::Space;
 use super::this_boot::ThisBoot;
+use crate::engine::CollectBTree;
 use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 
@@ -256,7 +257,7 @@ fn unjournaled_tables(rows: &Rows) -> Vec<&'static str> {
         | RowKey::PendingMarkers(_) => None,
     };
     let tables = rows.changes().filter_map(|(key, _)| table(key)).flat_map(|table| [table, SCHEMA]);
-    tables.collect::<BTreeSet<_>>().into_iter().collect()
+    tables.collect_btree::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// See [`CoordinatorStore::wal_bytes`].

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::member::{ConsumerMember, Subscribed};
-use crate::engine::PartitionId;
 use crate::engine::catalog::{Catalog, Topic};
+use crate::engine::{CollectBTree, PartitionId};
 
 /// How many subscriptions `uniform` examines while it looks for partitions to move. It bounds the time that the
 /// coordinator spends on thousands of different subscriptions. The assignment is complete even if it runs out.
@@ -84,7 +84,7 @@ fn ranges(demand: &Demand<'_>) -> Vec<BTreeSet<PartitionId>> {
         let (count, subscribers) = (topic.parts.len(), demand.subscribers(cohorts));
         let (each, extra) = (count.checked_div(subscribers).unwrap_or(0), count.checked_rem(subscribers).unwrap_or(0));
         let members = cohorts.iter().filter_map(|cohort| demand.cohorts.get(*cohort));
-        let first: BTreeSet<usize> = members.flat_map(|members| members.iter().take(count)).copied().collect();
+        let first: BTreeSet<usize> = members.flat_map(|members| members.iter().take(count)).copied().collect_btree();
         let mut parts = topic.parts.iter();
         for (rank, member) in first.into_iter().enumerate() {
             let range = parts.by_ref().take(each.saturating_add(usize::from(rank < extra)));
@@ -115,15 +115,16 @@ impl<'a> Balance<'a> {
     /// Starts with each member's previous target, as far as the member still subscribes to it.
     fn keeping(members: &[&ConsumerMember], demand: &'a Demand<'a>) -> Self {
         let numbered = demand.topics.iter().enumerate();
-        let mut free: BTreeMap<PartitionId, usize> =
-            numbered.flat_map(|(number, (topic, _))| topic.parts.iter().map(move |part| (*part, number))).collect();
+        let mut free: BTreeMap<PartitionId, usize> = numbered
+            .flat_map(|(number, (topic, _))| topic.parts.iter().map(move |part| (*part, number)))
+            .collect_btree();
         let (mut shares, mut loads) = (Vec::new(), vec![BTreeSet::new(); demand.cohorts.len()]);
         for (position, (member, cohort)) in members.iter().zip(&demand.cohort_of).enumerate() {
             let subscribes =
                 |topic: &usize| demand.topics.get(*topic).is_some_and(|(_, by)| by.binary_search(cohort).is_ok());
             let kept =
                 member.target.iter().filter_map(|part| Some((free.get(part).copied().filter(subscribes)?, *part)));
-            let share: BTreeSet<(usize, PartitionId)> = kept.collect();
+            let share: BTreeSet<(usize, PartitionId)> = kept.collect_btree();
             for (_, part) in &share {
                 free.remove(part);
             }
@@ -146,13 +147,13 @@ impl<'a> Balance<'a> {
             }
         }
         while self.even_out() {}
-        self.shares.into_iter().map(|share| share.into_iter().map(|(_, part)| part).collect()).collect()
+        self.shares.into_iter().map(|share| share.into_iter().map(|(_, part)| part).collect_btree()).collect()
     }
 
     /// Moves partitions from the most loaded members to subscribers that have at least two fewer. Each move lowers the
     /// sum of the loads' squares, so this ends. Returns whether it moved any.
     fn even_out(&mut self) -> bool {
-        let mut donors: BTreeSet<Load> = self.loads.iter().flatten().copied().collect();
+        let mut donors: BTreeSet<Load> = self.loads.iter().flatten().copied().collect_btree();
         let mut everyone = donors.clone();
         let mut moved = false;
         while let Some((load, donor)) = donors.pop_last() {

@@ -18,7 +18,7 @@ use crate::engine::group::{
     CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
     SyncReply, SyncRequest,
 };
-use crate::engine::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo};
+use crate::engine::{CollectBTree, InstanceId, MemberClaim, MemberId, Refusal, ReplyTo};
 
 impl ConsumerGroup {
     /// Handles JoinGroup. The member is never the leader, so it goes on to SyncGroup at once.
@@ -63,7 +63,7 @@ impl ConsumerGroup {
         let mut left = Vec::new();
         // A request may list very many instance ids, so the members are not searched for each.
         let holders: BTreeMap<&InstanceId, &MemberId> =
-            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect();
+            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect_btree();
         for entry in leaving {
             let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
             let found = match id.filter(|id| draft.group.members.contains_key(*id)) {
@@ -82,10 +82,11 @@ impl ConsumerGroup {
 
     /// Whether all other classic members support one of the protocols, so that the group can become classic again.
     fn shares_protocol(&self, join: &JoinRequest, continued: Option<&MemberId>) -> bool {
-        let mut common: BTreeSet<&str> = join.protocols.iter().map(|(name, _)| name.as_str()).collect();
+        let mut common: BTreeSet<&str> = join.protocols.iter().map(|(name, _)| name.as_str()).collect_btree();
         let others = self.members.values().filter(|member| Some(&member.id) != continued);
         for protocols in others.filter_map(|member| member.classic_protocols()) {
-            common = protocols.iter().map(|(name, _)| name.as_str()).filter(|name| common.contains(name)).collect();
+            common =
+                protocols.iter().map(|(name, _)| name.as_str()).filter(|name| common.contains(name)).collect_btree();
         }
         !common.is_empty()
     }

@@ -7,7 +7,7 @@ use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
 use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
-use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, TopicId, TopicName};
+use crate::engine::{CollectBTree, InstanceId, MemberId, PartitionId, Refusal, TopicId, TopicName};
 
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
@@ -124,7 +124,7 @@ impl HeartbeatRequest {
     /// Partitions that no longer exist are left out, so nobody waits for their revocation.
     fn owned_parts(&self, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
         let topics = self.owned.as_ref()?.iter().filter_map(|(id, indexes)| Some((catalog.topic_by_id(*id)?, indexes)));
-        Some(topics.flat_map(|(topic, indexes)| indexes.iter().filter_map(|index| topic.part(*index))).collect())
+        Some(topics.flat_map(|(topic, indexes)| indexes.iter().filter_map(|index| topic.part(*index))).collect_btree())
     }
 }
 

@@ -10,7 +10,7 @@ use super::member::{ConsumerMember, MemberProtocol, Subscribed};
 use super::{ConsumerGroup, Draft, HeartbeatError, StepContext, embedded};
 use crate::engine::group::roster::Members;
 use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
-use crate::engine::{Now, PartitionId, Refusal};
+use crate::engine::{CollectBTree, Now, PartitionId, Refusal};
 
 impl<'a> Draft<'a> {
     /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.
@@ -69,7 +69,7 @@ fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMe
     // During a rebalance, a cooperative consumer keeps consuming partitions that are in no assignment.
     for (member, claimed) in members.iter_mut().zip(claims) {
         member.target.extend(claimed.into_iter().filter(|part| taken.insert(*part)));
-        member.assigned = member.target.iter().map(|part| (*part, epoch)).collect();
+        member.assigned = member.target.iter().map(|part| (*part, epoch)).collect_btree();
     }
     Some(members)
 }
@@ -87,7 +87,7 @@ impl ConsumerGroup {
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
             (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };
-        let members: Members = (0..).zip(self.members.values()).map(classic).collect();
+        let members: Members = (0..).zip(self.members.values()).map(classic).collect_btree();
         let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
         Some(Group::restored(self.classic_row(state), context.now))
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::ConsumerGroup;
 use super::member::ConsumerMember;
 use crate::engine::group::OffsetAge;
-use crate::engine::{MemberClaim, Now, PartitionId, Refusal, TopicName};
+use crate::engine::{CollectBTree, MemberClaim, Now, PartitionId, Refusal, TopicName};
 
 impl ConsumerGroup {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit.
@@ -39,7 +39,7 @@ impl ConsumerGroup {
     pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
         let mut seen = BTreeSet::new();
         let distinct = self.members.values().filter(|member| seen.insert(Arc::as_ptr(&member.subscribed)));
-        distinct.flat_map(|member| member.subscribed.topics()).cloned().collect()
+        distinct.flat_map(|member| member.subscribed.topics()).cloned().collect_btree()
     }
 
     /// Whether a committed offset has expired. Unlike in Kafka, an empty group's retention starts when its last member

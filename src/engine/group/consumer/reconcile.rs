@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::member::{ConsumerMember, Held};
 use super::{Assignor, ConsumerGroup, Draft};
-use crate::engine::{MemberId, PartitionId};
+use crate::engine::{CollectBTree, MemberId, PartitionId};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
@@ -17,7 +17,7 @@ impl ConsumerGroup {
     /// Returns the partitions of the member's target that it lacks and that no other member holds.
     pub(super) fn released_to(&self, member: &ConsumerMember) -> BTreeSet<PartitionId> {
         let mut free: BTreeSet<PartitionId> =
-            member.target.iter().filter(|part| !member.assigned.contains_key(part)).copied().collect();
+            member.target.iter().filter(|part| !member.assigned.contains_key(part)).copied().collect_btree();
         for other in self.members.values().filter(|other| other.id != member.id) {
             if free.is_empty() {
                 break;

@@ -24,7 +24,7 @@ use crate::engine::catalog::Catalog;
 use crate::engine::fields::{Reader, Writer};
 use crate::engine::group::row::{protocols, put_protocols};
 use crate::engine::group::{GroupRow, RowState};
-use crate::engine::{InstanceId, MemberId, Now, PartitionId, TopicName};
+use crate::engine::{CollectBTree, InstanceId, MemberId, Now, PartitionId, TopicName};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 0;
@@ -80,7 +80,7 @@ impl ConsumerGroup {
             if member.subscribed.pattern.is_some() {
                 // The pattern is matched again at the member's next heartbeat. Until then it keeps its target.
                 let topics = member.target.iter().filter_map(|part| Some(catalog.part(*part)?.0.name.clone()));
-                Arc::make_mut(&mut member.subscribed).matched = topics.collect();
+                Arc::make_mut(&mut member.subscribed).matched = topics.collect_btree();
             }
             member.subscribed = subscriptions.get(&member.subscribed).cloned().unwrap_or(member.subscribed);
             subscriptions.insert(Arc::clone(&member.subscribed));

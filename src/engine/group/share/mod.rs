@@ -23,7 +23,7 @@ use bytes::Bytes;
 use super::consumer::{HeartbeatError, HeartbeatReply, MAX_NAMES, TopicParts};
 use super::{Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
 use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::{MemberId, Now, Refusal, TopicId, TopicName};
+use crate::engine::{CollectBTree, MemberId, Now, Refusal, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};
@@ -223,7 +223,7 @@ impl ShareGroup {
     }
 
     pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
-        self.members().flat_map(|member| member.names.iter()).cloned().collect()
+        self.members().flat_map(|member| member.names.iter()).cloned().collect_btree()
     }
 
     /// Describes it in the terms of a classic group. No member owns a partition.

@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use super::{AckBatch, Offer, Verdict};
 use crate::engine::group::GroupSettings;
-use crate::engine::{MemberId, Now, Offset, Refusal};
+use crate::engine::{CollectBTree, MemberId, Now, Offset, Refusal};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Window {
     pub fn from_row(row: WindowRow) -> Self {
         let state =
             |count: Option<i16>| count.map_or(RecordState::Done, |deliveries| RecordState::Available { deliveries });
-        let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect();
+        let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect_btree();
         let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
         window.tidy();
         window
@@ -146,7 +146,7 @@ impl Window {
     /// Returns the window without the offsets from `end` on.
     #[must_use]
     pub fn cut_at(&self, end: Offset) -> Self {
-        let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect();
+        let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect_btree();
         Self { runs, end: end.min(self.end), ..*self }
     }
 
