@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
 use crate::commands::told;
-use crate::process::child::eventually;
+use crate::process::child::{eventually, run};
 use crate::process::oncelog;
+use crate::quotas;
 use crate::raw::batch::{Batch, Codec};
 
 /// A command line, its input, its exit code, and then its whole output or a part of its error.
@@ -118,6 +119,7 @@ fn a_failure_says_how_many_records_were_written() {
         ("produce t --json", "{\"value\":\"v\",\"kye\":\"k\"}", 1, "line 1: unknown field `kye`"),
         ("produce t --json", "{\"value\":7}", 1, "must be a string or"),
         ("produce t --json", "{\"value\":{\"base64\":\"!\"}}", 1, "line 1: bad base64"),
+        ("produce t --json", "{\"value\":null,\"timestamp_unix_ms\":9223372036854775807}", 1, "is out of range"),
         ("consume t --from 50", "", 0, "ok\nok\nok\n"),
     ];
     play(&TestBroker::start(), &steps);
@@ -247,4 +249,41 @@ fn members_of_one_group_follow_their_own_topics_until_they_are_stopped() {
         assert!(eventually("the member's end", || member.try_wait().unwrap()).success(), "{topic}");
         assert_eq!(broker.connect().offset_fetch("g", topic, 0, true), (0, 1), "{topic}");
     }
+}
+
+#[test]
+fn a_group_that_starts_at_the_end_skips_nothing_afterwards() {
+    let steps = [
+        ("topic create t --partitions 2", "", 0, "topic t is created\n"),
+        ("produce t --partition 0", "old\n", 0, "wrote 1 record in topic t\n"),
+        ("consume t --group g --from end", "", 0, ""),
+        ("produce t --partition 0", "a\n", 0, "wrote 1 record in topic t\n"),
+        ("consume t --group g --from end", "", 0, "a\n"),
+        ("produce t --partition 1", "b\n", 0, "wrote 1 record in topic t\n"),
+        ("consume t --group g --from end", "", 0, "b\n"),
+    ];
+    play(&TestBroker::start(), &steps);
+}
+
+#[test]
+fn a_throttle_longer_than_the_timeout_only_slows_the_commands() {
+    let broker = TestBroker::start();
+    let lines = format!("{}\n", "x".repeat(999)).repeat(40);
+    for rate in ["producer_byte_rate", "consumer_byte_rate"] {
+        assert_eq!(quotas::alter(&broker, None, rate, Some(10_000)), 0);
+    }
+    let steps = [
+        ("produce t --transactional-id a --timeout-s 2", &*lines, 0, "committed 40 records in topic t\n"),
+        ("consume t", "", 0, &lines),
+        ("consume t", "", 0, &lines),
+    ];
+    play(&broker, &steps);
+}
+
+#[test]
+fn a_lost_answer_to_the_first_batch_is_retried() {
+    let broker = TestBroker::with(|config| config.faults.enabled = true);
+    let fault = run(oncelog(broker.dir().path()).args(["fault", "lose-answer", "Produce", "--admin", &broker.admin().to_string()]));
+    assert_eq!(fault.code, Some(0), "{fault:?}");
+    play(&broker, &[("produce t", "a\nb\n", 0, "wrote 2 records in topic t\n"), ("consume t", "", 0, "a\nb\n")]);
 }

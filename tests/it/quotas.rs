@@ -25,7 +25,7 @@ fn start() -> (TestBroker, Clock) {
 }
 
 /// Sets or removes a quota of one client id, or of the default.
-fn alter(broker: &TestBroker, client_id: Option<&str>, key: &str, rate: Option<u32>) -> i16 {
+pub(crate) fn alter(broker: &TestBroker, client_id: Option<&str>, key: &str, rate: Option<u32>) -> i16 {
     let entity = EntityData::default().with_entity_type(text("client-id")).with_entity_name(client_id.map(text));
     let op = OpData::default().with_key(text(key)).with_value(rate.unwrap_or(0).into()).with_remove(rate.is_none());
     let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
