@@ -74,9 +74,9 @@ pub(super) fn read(line: &[u8]) -> Result<Record, String> {
     // The caller names the line of the input, and the parser knows only this one.
     let explain = |error: serde_json::Error| error.to_string().replace(" at line 1 column ", " at column ");
     let JsonRecord { timestamp_unix_ms, key, value, headers, .. } = serde_json::from_slice(line).map_err(explain)?;
-    // Kafka writes -1 for a record without a timestamp.
-    if timestamp_unix_ms.is_some_and(|timestamp| timestamp < -1) {
-        return Err("timestamp_unix_ms is negative".to_owned());
+    // Kafka writes -1 for a record without a timestamp. A batch stores differences, which must not overflow.
+    if timestamp_unix_ms.is_some_and(|timestamp| !(-1..i64::MAX).contains(&timestamp)) {
+        return Err("timestamp_unix_ms is out of range".to_owned());
     }
     let bytes = |payload: Option<Payload>| payload.map(Payload::into_bytes).transpose();
     let header = |Header { name, value }| Ok((name.into_bytes()?, bytes(value)?));

@@ -173,16 +173,20 @@ impl Writer<'_> {
     /// Commits the transaction if the whole input is written and `--abort` is not set. Otherwise it aborts.
     async fn end_transaction(&mut self, copied: Result<(), String>) -> Result<String, String> {
         let commits = copied.is_ok() && !self.args.abort;
+        let mut is_answer_lost = false;
         // Brokers refuse to end a transaction that has no partition.
         let ended = if self.producer.is_in_transaction() {
-            retrying(self.args.broker.timeout, async || self.producer.end(commits).await).await
+            retrying(self.args.broker.timeout, async || {
+                self.producer.end(commits).await.inspect_err(|failure| is_answer_lost |= failure.code().is_none())
+            })
+            .await
         } else {
             Ok(())
         };
         let unconfirmed = |failure| format!("nothing is committed, but the abort has failed: {failure}");
         match (copied, ended) {
             (Ok(()), Ok(())) => Ok(format!("{}\n", self.summary(if commits { "committed" } else { "aborted" }))),
-            (Ok(()), Err(failure)) if is_fenced(&failure) => Err(self.args.explain(&failure)),
+            (Ok(()), Err(failure)) if is_fenced(&failure) && !is_answer_lost => Err(self.args.explain(&failure)),
             (Ok(()), Err(failure)) if commits => Err(format!("the commit may or may not have succeeded: {failure}")),
             (Ok(()), Err(failure)) => Err(unconfirmed(failure)),
             (Err(why), Err(failure)) if !is_fenced(&failure) => Err(format!("{why}; {}", unconfirmed(failure))),

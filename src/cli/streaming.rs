@@ -12,20 +12,21 @@ use crate::client::ClientError;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// The exit code that shells report for a program that Ctrl-C has ended.
-const INTERRUPTED: i32 = 130;
-
 /// Whether Ctrl-C or SIGTERM has asked the command to stop.
 #[derive(Default)]
 pub(super) struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// Catches both signals from now on. A second Ctrl-C ends the process at once.
+    /// Catches both signals from now on. A second signal ends the process at once.
     pub(super) fn catch(&self) -> Result<(), String> {
-        flag::register_conditional_shutdown(SIGINT, INTERRUPTED, Arc::clone(&self.0))
-            .and_then(|_| flag::register(SIGINT, Arc::clone(&self.0)))
-            .and_then(|_| flag::register(SIGTERM, Arc::clone(&self.0)))
-            .map(drop)
+        let catch = |signal| {
+            // Shells report 128 and its number for a program that a signal has ended.
+            flag::register_conditional_shutdown(signal, 128 + signal, Arc::clone(&self.0))?;
+            flag::register(signal, Arc::clone(&self.0)).map(drop)
+        };
+        [SIGINT, SIGTERM]
+            .into_iter()
+            .try_for_each(catch)
             .map_err(|error| format!("cannot register signal handlers: {error}"))
     }
 

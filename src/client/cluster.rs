@@ -148,6 +148,11 @@ impl Cluster {
         result
     }
 
+    /// See [`Connection::mute`].
+    pub(super) fn mute(&mut self, node: i32, throttle_time_ms: i32) {
+        self.open.get_mut(&node).into_iter().for_each(|connection| connection.mute(throttle_time_ms));
+    }
+
     /// Returns whether the recipient supports any version of this request.
     pub(super) async fn serves<R: Request>(&mut self, recipient: &Recipient) -> Result<bool, ClientError> {
         let node = self.find(recipient).await?;
@@ -268,6 +273,9 @@ impl Cluster {
         if let Some(login) = &security.login {
             connection.log_in(login.clone()).await?;
         }
+        if !self.nodes.is_empty() {
+            connection.expect_acceptance();
+        }
         Ok(connection)
     }
 }
@@ -275,10 +283,11 @@ impl Cluster {
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
-/// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, an
-/// earlier transaction's markers are pending, offsets wait for those markers, or the broker's disk is full.
+/// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, too
+/// few replicas are in sync, an earlier transaction's markers are pending, offsets wait for those markers, or
+/// the broker's disk is full.
 pub(super) const fn is_retriable(code: i16) -> bool {
-    matches!(code, UNKNOWN_TOPIC_OR_PARTITION | LEADER_NOT_AVAILABLE | 6 | 7 | 14 | 15 | 16 | 51 | 56 | 88)
+    matches!(code, UNKNOWN_TOPIC_OR_PARTITION | LEADER_NOT_AVAILABLE | 6 | 7 | 14 | 15 | 16 | 19 | 51 | 56 | 88)
 }
 
 fn address(host: &str, port: i32) -> HostPort {

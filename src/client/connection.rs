@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{ClientError, Login};
 use crate::auth::advice;
@@ -46,6 +46,8 @@ pub struct Connection {
     /// The lowest and the highest version, by API key.
     served: BTreeMap<i16, (i16, i16)>,
     auth: AuthState,
+    /// The broker reads no request before this time, because of a quota (KIP-219).
+    muted_until: Option<Instant>,
 }
 
 impl Connection {
@@ -56,8 +58,8 @@ impl Connection {
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
         let client_id = StrBytes::from_string(client_id.to_owned());
-        let mut connection =
-            Self { stream, client_id, next_id: 1, request_timeout, served: BTreeMap::new(), auth: AuthState::Untried };
+        let (served, auth) = (BTreeMap::new(), AuthState::Untried);
+        let mut connection = Self { stream, client_id, next_id: 1, request_timeout, served, auth, muted_until: None };
         // Every broker supports version 0.
         let response = connection.exchange(0, &ApiVersionsRequest::default()).await?;
         if response.error_code != 0 {
@@ -74,6 +76,19 @@ impl Connection {
         let renewal = login.authenticate(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
         self.auth = renewal.map_or(AuthState::Accepted, |at| AuthState::Until(at, login));
         Ok(())
+    }
+
+    /// Records that the broker has accepted this client before, so a broken connection does not point to missing SASL.
+    pub(super) fn expect_acceptance(&mut self) {
+        if matches!(self.auth, AuthState::Untried) {
+            self.auth = AuthState::Accepted;
+        }
+    }
+
+    /// Delays the next request, whose timeout would otherwise include the throttle time.
+    pub(super) fn mute(&mut self, throttle_time_ms: i32) {
+        let pause = u64::try_from(throttle_time_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        self.muted_until = pause.map(|pause| Instant::now() + pause);
     }
 
     /// Returns whether the broker supports any version of this request.
@@ -151,6 +166,9 @@ impl Connection {
     /// Sends a frame and returns the body of its response.
     fn round_trip(&mut self, what: &'static str, frame: BytesMut, id: i32, header_version: i16) -> Boxed<'_, Bytes> {
         Box::pin(async move {
+            if let Some(end) = self.muted_until.take() {
+                sleep_until(end).await;
+            }
             let request_timeout = self.request_timeout;
             let pending = timeout(request_timeout, async {
                 let sent = async {

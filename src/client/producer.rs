@@ -137,6 +137,8 @@ impl Producer {
         };
         let recipient = Recipient::Leader(part.clone());
         let response = self.cluster.call_with_retry(&recipient, 3..=9, &request, |response| result(response).0).await?;
+        let leader = self.cluster.find(&recipient).await?;
+        self.cluster.mute(leader, response.throttle_time_ms);
         Ok(result(&response).1)
     }
 

@@ -144,7 +144,7 @@ impl Cluster {
         found.get(part).copied().ok_or_else(|| ClientError::protocol("ListOffsets", "the partition has no such offset"))
     }
 
-    /// Fetches from these offsets. Each leader waits up to `wait` for new records.
+    /// Fetches from these offsets. Each leader waits up to `wait` for new records. A throttled one omits its partitions.
     pub async fn read(
         &mut self,
         from: &BTreeMap<PartitionName, i64>,
@@ -155,9 +155,13 @@ impl Cluster {
         for (leader, offsets) in self.by_leader(from).await? {
             let response = self.call_node(leader, 4..=12, &request(&offsets, isolation, wait, NO_SESSION)).await?;
             check_code(response.error_code)?;
+            self.mute(leader, response.throttle_time_ms);
             for (part, offset) in offsets {
-                let read = self.partition_result(part, offset, isolation, &response)?;
-                all.push(read.ok_or_else(|| ClientError::protocol("Fetch", "the response omits a partition"))?);
+                match self.partition_result(part, offset, isolation, &response)? {
+                    Some(read) => all.push(read),
+                    None if response.throttle_time_ms > 0 => {}
+                    None => return Err(ClientError::protocol("Fetch", "the response omits a partition")),
+                }
             }
         }
         Ok(all)

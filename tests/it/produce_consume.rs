@@ -283,7 +283,13 @@ fn a_throttle_longer_than_the_timeout_only_slows_the_commands() {
 #[test]
 fn a_lost_answer_to_the_first_batch_is_retried() {
     let broker = TestBroker::with(|config| config.faults.enabled = true);
-    let fault = run(oncelog(broker.dir().path()).args(["fault", "lose-answer", "Produce", "--admin", &broker.admin().to_string()]));
+    let fault = run(oncelog(broker.dir().path()).args([
+        "fault",
+        "lose-answer",
+        "Produce",
+        "--admin",
+        &broker.admin().to_string(),
+    ]));
     assert_eq!(fault.code, Some(0), "{fault:?}");
     play(&broker, &[("produce t", "a\nb\n", 0, "wrote 2 records in topic t\n"), ("consume t", "", 0, "a\nb\n")]);
 }

@@ -52,6 +52,10 @@ impl<'a> Group<'a> {
             let committed = retrying(self.timeout, async || cluster.committed(self.name, &part).await).await?;
             // A partition that has no start was added after the command began.
             let position = committed.or_else(|| starts.get(&part).copied()).unwrap_or(0);
+            if committed.is_none() {
+                // Otherwise the next member would start at its own, later end.
+                self.advance(&part, position);
+            }
             positions.insert(part, position);
         }
         Ok(positions)
