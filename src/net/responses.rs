@@ -11,6 +11,7 @@ use super::requests::{FrameAction, ReadyRequest};
 use crate::api::presence::{Hangup, Presence};
 use crate::api::service::{Handled, HandlerFuture, Peer, Piece};
 use crate::runtime::futures::noting_wait;
+use crate::runtime::log_reads::ReadAhead;
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
 use bytes::Buf;
@@ -234,10 +235,14 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Returns whether everything was written. The deadline applies only to waits for the client, because a transfer
     /// must not be interrupted.
     async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, CloseReason> {
-        let mut direct = self.socket.as_ref();
+        let (mut direct, mut ahead) = (self.socket.as_ref(), ReadAhead::default());
         while let Some(front) = pieces.front_mut() {
             match (front, direct) {
-                (front, _) if front.size() == 0 => drop(pieces.pop_front()),
+                (front, _) if front.size() == 0 => {
+                    if let Some(Piece::File(sent)) = pieces.pop_front() {
+                        ahead.add(&sent);
+                    }
+                }
                 (Piece::Bytes(_), _) => {
                     let write = poll_fn(|context| write_front(&mut self.stream, pieces, context));
                     let Ok(written) = timeout_at(deadline, write).await else { return Ok(false) };
@@ -259,6 +264,7 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
                 }
             }
         }
+        ahead.start();
         Ok(true)
     }
 }

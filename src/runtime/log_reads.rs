@@ -17,7 +17,7 @@ use crate::store::StoreError;
 use crate::store::log::repair::REPAIR_ADVICE;
 use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
-pub use transfer::{Selected, Transfer};
+pub use transfer::{ReadAhead, Selected, Transfer};
 
 /// A reader waits rather than get less memory than this, unless its request or an eighth of the budget is smaller.
 const MIN_RESERVED_BYTES: usize = 1 << 20;

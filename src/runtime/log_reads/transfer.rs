@@ -14,7 +14,7 @@ use super::{Portion, ReadRange, Reserved, portion};
 use crate::engine::{Offset, Refusal};
 use crate::runtime::broker::Broker;
 use crate::runtime::readable::Readable;
-use crate::store::log::{Extent, ReadMode, ReadOutcome, Selection};
+use crate::store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
 
 /// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
 const CHUNK_BYTES: usize = 128 << 10;
@@ -42,6 +42,36 @@ struct TransferSource {
     threads: Arc<Semaphore>,
     _permit: OwnedSemaphorePermit,
     _memory: Option<OwnedSemaphorePermit>,
+}
+
+/// The runs that follow those of a response. They are verified while the client works on the response, so that its next
+/// Fetch need not wait for that.
+#[derive(Default)]
+pub struct ReadAhead {
+    reads: Vec<(LogReader, LogRead)>,
+    threads: Option<Arc<Semaphore>>,
+}
+
+impl ReadAhead {
+    pub fn add(&mut self, sent: &Transfer) {
+        if let Some(source) = &sent.source
+            && let Some(read) = source.extent.unverified_next()
+        {
+            self.reads.push(read);
+            self.threads = Some(Arc::clone(&source.threads));
+        }
+    }
+
+    /// Does nothing if all sending threads are busy.
+    pub fn start(self) {
+        let Some(Ok(permit)) = self.threads.map(Semaphore::try_acquire_owned) else { return };
+        drop(tokio::task::spawn_blocking(move || {
+            for error in self.reads.iter().filter_map(|(reader, read)| reader.verify_ahead(read).err()) {
+                tracing::debug!(%error, "records cannot be verified ahead; the Fetch that reaches them tries again");
+            }
+            drop(permit);
+        }));
+    }
 }
 
 impl Broker {

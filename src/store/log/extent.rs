@@ -43,6 +43,8 @@ pub struct Extent {
     verified_in: Generation,
     /// See [`add_header`].
     headers_sum: u32,
+    /// The read that a sequential consumer makes next.
+    following: LogRead,
     /// The length of the batches.
     pub bytes: usize,
     /// The offset after the last batch.
@@ -76,6 +78,13 @@ impl LogReader {
         })
     }
 
+    /// Verifies the run that [`select`](Self::select) would leave in its file, if it is cached. Damage is left to the
+    /// read that reaches it.
+    pub fn verify_ahead(&self, request: &LogRead) -> Result<(), StoreError> {
+        let verify = |mut chain| Ok(self.extent(&mut chain, request)?.unwrap_or(ReadOutcome::WouldBlock.into()));
+        self.at_first_batch(request, verify).map(drop)
+    }
+
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
     fn extent(&self, chain: &mut Chain, request: &LogRead) -> Result<Option<Selection>, StoreError> {
         let (segment, pos) = (&chain.segment, chain.pos);
@@ -104,7 +113,9 @@ impl LogReader {
                 segment.checked.add_verified(pos..chain.pos, verified_in);
                 self.shared.hints.lock().record(segment.id(), chain.reached, chain.pos);
                 let (reader, next_offset) = (self.clone(), chain.reached);
-                let extent = Extent { reader, segment, file, pos, verified_in, headers_sum, bytes, next_offset };
+                let following = LogRead { from: next_offset, mode: ReadMode::Block, ..*request };
+                let extent =
+                    Extent { reader, segment, file, pos, verified_in, headers_sum, following, bytes, next_offset };
                 Ok(Some(Selection::Extent(extent)))
             }
             Run::Short => Ok(None),
@@ -187,6 +198,13 @@ impl Extent {
     /// Whether the file has left the log, and is open only for its readers.
     pub fn is_removed(&self) -> bool {
         self.segment.is_removed()
+    }
+
+    /// Returns the read that follows this one, if its batches are still to be verified.
+    pub fn unverified_next(&self) -> Option<(LogReader, LogRead)> {
+        let end = self.pos.saturating_add(as_u64(self.bytes));
+        let is_unverified = end < self.segment.bytes() && self.segment.checked.end_from(end).0 == end;
+        (is_unverified && self.following.from < self.following.limit).then(|| (self.reader.clone(), self.following))
     }
 
     /// Sends as much as the socket accepts, after skipping `skip` bytes. It may wait for the device.

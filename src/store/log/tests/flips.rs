@@ -328,3 +328,26 @@ fn a_damaged_marker_does_not_change_an_outcome_when_snapshots_are_lost() {
         }
     });
 }
+
+#[test]
+fn the_next_run_is_verified_ahead_unless_it_is_damaged() {
+    const VALUE_BYTES: usize = 300 << 10;
+    for flipped in [None, Some(VALUE_BYTES * 3 / 2), Some(VALUE_BYTES * 2)] {
+        let (mut rig, disk) = (Rig::new(), MemDisk::default());
+        let settings = SegmentSettings { segment_bytes: 1 << 30, ..SETTINGS };
+        rig.log = Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, settings).unwrap();
+        (0..4).for_each(|_| rig.append_data(1, VALUE_BYTES, None));
+        let (.., point) = rig.close();
+        flipped.into_iter().for_each(|byte| flip(&disk, &paths(&disk, ".log")[0], byte * 8));
+        let reader = open(&disk, clean_facts(Some(point))).unwrap().0.reader();
+        let first = LogRead { max_bytes: VALUE_BYTES + 1000, ..request(0, 4) };
+        let Ok(Selection::Extent(run)) = reader.select(&first) else { panic!("the first run is sound") };
+        let (_, next) = run.unverified_next().unwrap();
+        let is_ready =
+            || matches!(reader.select(&LogRead { mode: ReadMode::NoWait, ..next }), Ok(Selection::Extent(_)));
+        assert!(next.from == 1 && !is_ready());
+        reader.verify_ahead(&next).unwrap();
+        assert_eq!(is_ready(), flipped.is_none(), "{flipped:?}");
+        assert_eq!(matches!(reader.select(&next), Err(StoreError::Damaged(_))), flipped.is_some(), "{flipped:?}");
+    }
+}
