@@ -7,7 +7,7 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{self, Batch};
-use crate::raw::data::Isolation;
+use crate::raw::data::{Isolation, OPEN_WAIT_MS};
 use crate::raw::{Client, text};
 
 const NOT_FOUND: i16 = 70;
@@ -25,6 +25,7 @@ fn request((id, epoch): (i32, i32), wanted: &[(&str, i32, i64)], forgotten: &[(&
         .map(|(name, index)| ForgottenTopic::default().with_topic(text(name).into()).with_partitions(vec![*index]));
     FetchRequest::default()
         .with_replica_id(BrokerId(-1))
+        .with_max_wait_ms(OPEN_WAIT_MS)
         .with_max_bytes(8 << 20)
         .with_session_id(id)
         .with_session_epoch(epoch)

@@ -55,6 +55,9 @@ pub fn produce_request(topic: &str, part: i32, txn: Option<&str>, records: Vec<u
         .with_topic_data(vec![topic])
 }
 
+/// With `min_bytes` of 0, a Fetch waits this long only for a partition to open, which can be slow on a busy machine.
+pub const OPEN_WAIT_MS: i32 = 3_000;
+
 /// Builds a sessionless Fetch v12 request for one partition that does not wait for data.
 pub fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isolation) -> FetchRequest {
     let part =
@@ -62,7 +65,7 @@ pub fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isolation) 
     let topic = FetchTopic::default().with_topic(text(topic).into()).with_partitions(vec![part]);
     FetchRequest::default()
         .with_replica_id(BrokerId(-1))
-        .with_max_wait_ms(0)
+        .with_max_wait_ms(OPEN_WAIT_MS)
         .with_min_bytes(0)
         .with_max_bytes(8 << 20)
         .with_isolation_level(isolation as i8)
