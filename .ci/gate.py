@@ -1,0 +1,234 @@
+"""Runs the project's checks, side by side where they mostly wait, and prints the time of each.
+
+usage: .ci/run quick      format, lints, and unit and integration tests
+       .ci/run            what a change must pass before it lands
+       .ci/run full       that and the long suites, before a release
+       .ci/run STEP...    only these steps, and what they need
+       .ci/run --list     every step with its tier and command
+
+Steps install what they need. The output of each is printed when it ends, and is kept in target/ci.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from dataclasses import dataclass
+from enum import IntEnum
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+LOGS = TARGET / "ci"
+CORES = len(os.sched_getaffinity(0))
+# Steps start while their loads add up to no more than this. It is above the number of cores, because every step waits.
+ALONE = CORES + 0.75
+# A step that hangs must end early enough for the others to report.
+LIMIT_MINUTES = 25
+# How long a step may take to stop its brokers and unmount its volumes.
+GRACE_SECONDS = 30
+PASSED_LINES = 12
+
+
+class Tier(IntEnum):
+    QUICK = 0
+    LANDING = 1
+    FULL = 2
+
+
+@dataclass(frozen=True)
+class Step:
+    name: str
+    tier: Tier
+    # Roughly how many cores it keeps busy.
+    load: float
+    command: str
+    # The steps that must have passed first.
+    needs: tuple[str, ...] = ("build",)
+    # The step that does the same and more, and runs instead if both are chosen.
+    part_of: str | None = None
+
+
+def readme_test() -> str:
+    """Returns the command that the README gives for the tests."""
+    found = re.search(r"(?m)^```sh\n(cargo test[^#\n]*)", (ROOT / "README.md").read_text())
+    if found is None:
+        sys.exit("README.md has no code block that begins with `cargo test`")
+    return found[1].strip()
+
+
+QUICK, LANDING, FULL = Tier
+# With --workspace, every command selects the same features, so no source is compiled twice for the same purpose.
+BROKER = "--locked --workspace --exclude oncelog-sim"
+# The simulator compiles the broker's sources but not their unit tests, so --all-targets cannot be used with it.
+SIMULATOR = "--locked --workspace --bin oncelog-sim --test sim"
+# A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
+BUILT = f'ONCELOG_BINARY="{TARGET}/debug/oncelog"'
+SUITE = f"{BUILT} conformance/run"
+DENY = "cargo deny --log-level error check bans licenses sources"
+FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
+# On other systems than Debian, their counterparts must be installed already.
+PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat"
+TOOLS = ("tools",)
+
+# Earlier steps start first, so the long ones stand before the short ones of their tier.
+STEPS = [
+    Step("tools", QUICK, 0, f"if command -v dpkg; then {PACKAGES}; fi", ()),
+    Step("build", QUICK, CORES, f"cargo build {BROKER} --bins --tests --examples", TOOLS),
+    Step("lints", QUICK, CORES, f"cargo clippy {BROKER} --all-targets -- -D warnings", TOOLS),
+    Step("sim-lints", LANDING, CORES, f"cargo clippy {SIMULATOR} -- -D warnings", TOOLS),
+    Step("sim-build", LANDING, CORES, f"cargo build {SIMULATOR}"),
+    Step("format", QUICK, 0.5, "cargo fmt --all --check", ()),
+    Step("script-lints", QUICK, 0.5, ".ci/lint-scripts", TOOLS),
+    Step("console-units", LANDING, 0.5, "tests/console/run types lint unit", TOOLS),
+    Step("dockerfile", LANDING, 0.5, "conformance/run docker check", TOOLS),
+    Step("dependencies", LANDING, 0.5, f".ci/tool cargo-deny {DENY}", ()),
+    Step("broker-tests", QUICK, 1.5, f"cargo test {BROKER}", part_of="tests"),
+    Step("tests", LANDING, 1.5, readme_test(), ("sim-build",)),
+    Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short"),
+    Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
+    Step("secure-clients", LANDING, 0.5, f"{SUITE} clients --debug --secure --short security snippets franz-go"),
+    Step("version-2-clients", LANDING, 0.5, f"ONCELOG_TRANSACTIONS__VERSION=2 {SUITE} clients --debug franz-go"),
+    Step("kill9", LANDING, 1, f"{SUITE} kill9 --debug --rounds 20 --seconds-a-round 1.5"),
+    Step("stops", LANDING, 1, f"{SUITE} stops --rounds 20 --megabytes 100"),
+    Step("memory", LANDING, 1.5, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
+    Step("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
+    Step("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
+    Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug"),
+    Step("packages", LANDING, 1, f'packaging/check "{TARGET}/debug/oncelog"'),
+    Step("chart", LANDING, 1, f"{SUITE} chart"),
+    Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
+    Step("console", LANDING, ALONE, "tests/console/run browser", ("build", "console-units")),
+    Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
+    Step("release", FULL, CORES, "cargo build --locked --release", TOOLS),
+    Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
+    Step("static", FULL, CORES, "packaging/check", TOOLS),
+    Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),
+    Step("fuzz", FULL, CORES, "tests/fuzz/run"),
+    Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep', ("sim-build",)),
+    Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
+    Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
+    Step("oldest-rust", FULL, CORES, ".ci/tool oldest-rust cargo check --locked", TOOLS),
+]
+BY_NAME = {step.name: step for step in STEPS}
+
+
+def choose(words: list[str]) -> list[Step]:
+    """Returns the steps that the arguments name, with those that they need."""
+    tiers = {"quick": QUICK, "landing": LANDING, "full": FULL}
+    names: set[str] = set()
+    for word in words or ["landing"]:
+        if word in tiers:
+            names |= {step.name for step in STEPS if step.tier <= tiers[word]}
+        elif word in BY_NAME:
+            names.add(word)
+        else:
+            print(f"{word} is neither a tier nor a step; .ci/run --list names them", file=sys.stderr)
+            sys.exit(2)
+    # A step stands after those that it needs.
+    for step in reversed(STEPS):
+        if step.name in names:
+            names.update(step.needs)
+    return [step for step in STEPS if step.name in names and step.part_of not in names]
+
+
+class Run:
+    """A step's processes, in a group of their own so that all of them can be ended."""
+
+    def __init__(self, step: Step) -> None:
+        self.step, self.began, self.log = step, time.monotonic(), LOGS / f"{step.name}.log"
+        with self.log.open("w") as log:
+            command = ["bash", "-euc", step.command]
+            self.process = subprocess.Popen(
+                command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            )
+
+    def seconds(self) -> float:
+        return time.monotonic() - self.began
+
+    def stop(self) -> None:
+        with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            os.killpg(self.process.pid, signal.SIGTERM)
+            self.process.wait(GRACE_SECONDS)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+    def outcome(self) -> str | None:
+        """Returns how the step has ended, or None while it runs."""
+        code = self.process.poll()
+        if code is None and self.seconds() < LIMIT_MINUTES * 60:
+            return None
+        self.stop()
+        return "passed" if code == 0 else "TIMED OUT" if code is None else "FAILED"
+
+
+@dataclass(frozen=True)
+class Result:
+    outcome: str
+    seconds: float = 0
+
+
+def report(run: Run, outcome: str) -> Result:
+    lines = run.log.read_text(errors="replace").splitlines()
+    if outcome == "passed":
+        lines = [line for line in lines[:-PASSED_LINES] if line.startswith("test result:")] + lines[-PASSED_LINES:]
+    heading = f"\n== {run.step.name}: {outcome} in {run.seconds():.0f} s\n$ {run.step.command}"
+    print(heading, *lines, sep="\n", flush=True)
+    return Result(outcome, run.seconds())
+
+
+def run_all(waiting: list[Step]) -> dict[str, Result]:
+    """Runs the steps. A failure stops only those that need the failed one."""
+    running: list[Run] = []
+    results: dict[str, Result] = {}
+    try:
+        while waiting or running:
+            for step in [step for step in waiting if all(name in results for name in step.needs)]:
+                if any(results[name].outcome != "passed" for name in step.needs):
+                    results[step.name] = Result("NOT RUN")
+                elif sum(run.step.load for run in running) + step.load <= ALONE:
+                    running.append(Run(step))
+                else:
+                    continue
+                waiting.remove(step)
+            time.sleep(0.2)
+            for run in list(running):
+                if (outcome := run.outcome()) is not None:
+                    running.remove(run)
+                    results[run.step.name] = report(run, outcome)
+    finally:
+        for run in running:
+            run.stop()
+    return results
+
+
+def main(words: list[str]) -> int:
+    if words in (["-h"], ["--help"]):
+        print(__doc__, end="")
+        return 0
+    if words == ["--list"]:
+        for step in STEPS:
+            print(f"{step.name:18} {step.tier.name.lower():8} {step.command}")
+        return 0
+    began, steps = time.monotonic(), choose(words)
+    LOGS.mkdir(parents=True, exist_ok=True)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    results = run_all(list(steps))
+    print("\n== results")
+    for step in steps:
+        print(f"{results[step.name].outcome:10} {step.name:18} {results[step.name].seconds:5.0f} s")
+    print(f"{'':10} {'side by side':18} {time.monotonic() - began:5.0f} s")
+    return 0 if all(result.outcome == "passed" for result in results.values()) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)
