@@ -15,7 +15,7 @@ use crate::store::journal::{JournaledRows, StoredJournal};
 use crate::store::log::repair::MendKind;
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::meta::{Boot, CacheTrust, DirContents};
-use crate::store::names::{REPAIR_UNFINISHED, partition_file};
+use crate::store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, partition_file};
 use crate::store::this_boot::BootNotes;
 
 const DIR: &str = "t-0";
@@ -511,6 +511,33 @@ fn a_flipped_bit_in_any_other_file_of_a_log_costs_nothing() {
         }
     }
     assert!(found > 30, "{found}");
+}
+
+#[test]
+fn a_flipped_digit_in_the_file_of_leader_epochs_changes_no_batch() {
+    // The number of batches that each start writes. A start without any has an epoch that no batch has.
+    for counts in [[2, 0, 3, 0, 0], [0, 0, 2, 0, 2], [3, 0, 0, 3, 0], [1, 0, 1, 0, 0], [1, 1, 1, 1, 1]] {
+        let mut harness = Harness::new(HarnessOptions::default());
+        let part = harness.topic("t", 1)[0];
+        for count in counts {
+            (0..count).for_each(|_| assert!(harness.plain("v", part).is_ok()));
+            harness.stop();
+            harness.start(true);
+        }
+        let (sound, path) = (Data::left_by(harness, true, part, Vec::new()), Path::new(DIR).join(EPOCHS_FILE));
+        let text = sound.disk.content(&path).unwrap();
+        for bit in (0..text.len() * 8).filter(|bit| bit % 8 < 4) {
+            let is_epoch = text.get(bit / 8 + 1) == Some(&b' ');
+            let is_evident = is_epoch && !counts.contains(&1);
+            for backup in [Some(&sound)].into_iter().chain(is_evident.then_some(None)) {
+                let case = format!("{counts:?}, bit {bit}, backup: {}", backup.is_some());
+                let mut data = sound.copy();
+                data.flip(&path, bit);
+                assert!(data.repair(&Repair::default(), backup, None).is_done, "{case}");
+                assert!(data.files(".log") == sound.files(".log"), "{case}");
+            }
+        }
+    }
 }
 
 #[test]

@@ -60,7 +60,7 @@ pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<Source>) 
                 let why = "it was written by a later start than meta.db knows of: put the newer meta.db back";
                 return Ok(LogPlan::refused(why.to_owned()));
             }
-            Found::Batch(batch) => planner.batch(&batch),
+            Found::Batch(batch) => planner.batch(&batch)?,
             Found::Hole(hole) => planner.hole(hole)?,
         }
     }
@@ -123,9 +123,18 @@ impl Planner<'_> {
         Ok(true)
     }
 
-    fn batch(&mut self, batch: &Stored) {
+    /// Whether the backup has the batch as it is stored. The difference is then the fault of another file.
+    fn is_confirmed(&mut self, batch: &Stored) -> Result<bool, StoreError> {
+        let Some(source) = &mut self.source else { return Ok(false) };
+        let head = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(HEADER_BYTES));
+        let stored = Header::read(&read(&self.files.layout.location, batch.segment, &head)?);
+        let stored = stored.filter(|stored| stored.base_offset == batch.header.base_offset);
+        stored.map_or(Ok(false), |stored| source.has(&stored))
+    }
+
+    fn batch(&mut self, batch: &Stored) -> Result<(), StoreError> {
         let Stored { segment, header, .. } = *batch;
-        if batch.is_mended {
+        if batch.is_mended && !self.is_confirmed(batch)? {
             let bytes = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(FRONT_BYTES));
             let with = vec![Part::Bytes(front(&header).to_vec())];
             self.plan.edits.0.push(Edit { segment, bytes, with, needs: Losses::Refuse });
@@ -133,6 +142,7 @@ impl Planner<'_> {
         }
         self.outcomes.batch(&header, batch.outcome);
         self.plan.end = header.next_offset();
+        Ok(())
     }
 
     /// Adds to the list for the operator, where neighbors of one kind are joined.

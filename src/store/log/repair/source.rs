@@ -89,6 +89,12 @@ impl Source {
         Ok(Err(why))
     }
 
+    /// Whether the backup has a batch with this header.
+    pub(super) fn has(&mut self, header: &Header) -> Result<bool, StoreError> {
+        skip_below(&mut self.checking, header.base_offset)?;
+        Ok(matches!(self.checking.peek()?, Some(Found::Batch(found)) if found.header == *header))
+    }
+
     /// Returns the reason why the backup's batches must not go into the hole, if there is one.
     pub(super) fn objection(&mut self, ours: &Layout, hole: &Hole) -> Result<Option<&'static str>, StoreError> {
         let is_compacted = hole.offsets.start < ours.gaps_end.max(self.layout.gaps_end);

@@ -296,14 +296,13 @@ impl Survey {
         let ceiling = epochs.clone().find(|epoch| *epoch >= floor && layout.is_known(*epoch)).unwrap_or(i32::MAX);
         let is_possible = |epoch: &i32| (floor..=ceiling).contains(epoch) && layout.is_known(*epoch);
         let is_one_bit = |epoch: &i32| (own ^ epoch).count_ones() == 1;
-        // The file has no checksum either. If it is wrong, it is usually wrong for the next batch too.
-        let agrees =
-            |next: &&Header| layout.filed_epoch(next.base_offset).is_none_or(|filed| filed == next.leader_epoch);
+        // The file has no checksum either. If it is wrong, it is usually wrong for a neighbor too.
+        let agrees = |it: &Header| layout.filed_epoch(it.base_offset).is_none_or(|filed| filed == it.leader_epoch);
         if let Some(filed) = filed
             && (filed == own && own >= floor
                 || is_possible(&filed)
                     && (is_one_bit(&filed) || !is_possible(&own))
-                    && later.first().is_none_or(agrees))
+                    && self.last.iter().chain(later.first().copied()).all(agrees))
         {
             return filed;
         }
