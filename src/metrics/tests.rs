@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::topics::{CAP, OTHER};
 use super::*;
 use crate::engine::group::share::Tally;
-use crate::engine::{GroupId, Now, Outcome, Refusal, TopicName};
+use crate::engine::{GroupId, Outcome, Refusal, TopicName};
 
 const VERSION_LABEL: &str = concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"");
 
@@ -208,11 +208,14 @@ fn each_measurement_updates_its_series() {
 #[test]
 fn open_transaction_gauges_reset_when_none_is_open() {
     let metrics = metrics();
-    let since = Now { mono_ms: 1_000, wall_ms: 1_700_000_000_500 };
-    let now = Now { mono_ms: 3_500, wall_ms: 5 };
-    metrics.set_open(
-        &OpenTransactions { markers_pending: 2, oldest_marker_ms: 250, ..Default::default() }.with_oldest(since, now),
-    );
+    let (oldest_start_ms, oldest_age_ms) = (Some(1_700_000_000_500), 2_500);
+    metrics.set_open(&OpenTransactions {
+        markers_pending: 2,
+        oldest_marker_ms: 250,
+        oldest_start_ms,
+        oldest_age_ms,
+        ..Default::default()
+    });
     let open = series(&metrics);
     for (name, want) in [
         ("oncelog_transaction_oldest_open_start_timestamp_seconds", 1_700_000_000.5),

@@ -10,7 +10,7 @@ use super::{
     BUCKETS, EndReason, FaultKind, FencingReason, Invariant, LONG_BUCKETS, MarkerError, MarkerResult, Metrics,
     OperatorAction, Phase, PreviousClient, SequenceError, TransactionState, Verified, count, seconds,
 };
-use crate::engine::{Now, Outcome};
+use crate::engine::Outcome;
 
 #[derive(Debug)]
 pub(super) struct Transactions {
@@ -171,14 +171,6 @@ impl Metrics {
         self.transactions.held_back.set(count(held.partitions));
         self.transactions.late.set(count(held.late));
         self.producers.producer_ids.set(count(held.producers));
-    }
-}
-
-impl OpenTransactions {
-    /// Sets the start and age of the oldest open transaction, which became Ongoing at `since`.
-    pub fn with_oldest(self, since: Now, now: Now) -> Self {
-        let oldest_age_ms = now.mono_ms.saturating_sub(since.mono_ms);
-        Self { oldest_start_ms: Some(since.wall_ms), oldest_age_ms, ..self }
     }
 }
 

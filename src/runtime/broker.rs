@@ -77,8 +77,6 @@ pub struct Identity {
     pub node_id: i32,
     /// The number of this startup, which is also the leader epoch.
     pub incarnation: i32,
-    /// Whether a Metadata request creates unknown topics.
-    pub auto_create: bool,
 }
 
 impl Broker {

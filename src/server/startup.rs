@@ -359,7 +359,7 @@ fn start_owners(
     threads.spawn_sleepers(config, &clock, disk)?;
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
-    let identity = Identity { cluster_id, node_id: NODE_ID, incarnation, auto_create: config.topics.auto_create };
+    let identity = Identity { cluster_id, node_id: NODE_ID, incarnation };
     let broker = Broker::new(router, clock, identity, defaults, &config.memory);
     Ok((threads, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
 }

@@ -74,13 +74,6 @@ impl OsDisk {
         Ok(rustix::fs::chownat(&self.root_fd, within(path), Some(user), Some(group), AtFlags::empty())?)
     }
 
-    /// Whether the directory is a mount of its own, so that [`Disk::sync_all`] flushes our files and nothing else.
-    pub fn is_own_mount(&self) -> io::Result<bool> {
-        let here = rustix::fs::fstat(&self.root_fd)?;
-        let parent = rustix::fs::statat(&self.root_fd, "..", AtFlags::empty())?;
-        Ok(here.st_dev != parent.st_dev)
-    }
-
     fn stat(&self, path: &Path) -> Result<Stat, Errno> {
         rustix::fs::statat(&self.root_fd, within(path), AtFlags::empty())
     }

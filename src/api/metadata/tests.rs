@@ -57,7 +57,7 @@ fn a_topic_is_complete_in_every_version() {
         settings: TopicSettings::default(),
         raised_epoch: None,
     };
-    let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3, auto_create: true };
+    let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3 };
     let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &identity)]);
     for version in 0..=13 {
         let mut bytes = BytesMut::new();

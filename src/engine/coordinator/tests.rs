@@ -79,7 +79,7 @@ impl Bench {
             case: Case::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
-        let planned = self.coordinator.plan_topic(&spec, &defaults).expect("a good topic");
+        let planned = self.coordinator.catalog().check_create(&spec, &defaults).expect("a good topic");
         let mut id = [3; 16];
         id.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
         let made = self.coordinator.create_topic(TopicId(id), name, planned);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
-use crate::engine::catalog::{Catalog, CatalogError, Defaults, Topic, TopicPlan, TopicSettings};
+use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
 use crate::engine::log::incarnations::epoch_by_clock;
 use crate::engine::txn::TxnState;
 use crate::engine::{Now, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
@@ -94,15 +94,6 @@ impl CoordinatorState {
             self.raised_epoch.put((), epoch);
             self.rows.put(RowKey::LeaderEpoch, Some(RowValue::LeaderEpoch(epoch)));
         }
-    }
-
-    /// Validates a new topic against this turn's catalog.
-    pub fn plan_topic(
-        &self,
-        spec: &crate::engine::catalog::CreateTopic,
-        defaults: &Defaults,
-    ) -> Result<TopicPlan, CatalogError> {
-        self.catalog().check_create(spec, defaults)
     }
 
     pub fn deletable(&self, name: &str) -> Result<Arc<Topic>, Refusal> {

@@ -37,19 +37,6 @@ impl Group {
         step
     }
 
-    /// Handles a failure to store the leader's assignment: parked members get `refusal`, and the group rebalances
-    /// (G-446). The caller must reply to the leader, whose step was discarded.
-    pub fn sync_not_stored(&self, refusal: Refusal, now: Now) -> GroupStep {
-        let mut step = GroupStep::of(self);
-        if let State::Completing(completing) = &mut step.next.state {
-            for reply in std::mem::take(&mut completing.parked).into_values() {
-                step.replies.push((reply, SyncReply::refused(refusal).into()));
-            }
-            step.rebalance_after_removal(now);
-        }
-        step
-    }
-
     fn check_sync(&self, sync: &SyncRequest) -> Result<(), Refusal> {
         self.check_member(&sync.claim.member, sync.claim.instance.as_ref())?;
         if sync.claim.generation != self.generation {

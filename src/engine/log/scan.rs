@@ -140,55 +140,8 @@ pub fn find_candidate(window: &[u8], at: usize, from: Offset) -> Option<(usize, 
     })
 }
 
-/// The result of [`scan`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Scanned {
-    /// The total size of the leading valid batches.
-    pub sound_bytes: usize,
-    /// The offset after them.
-    pub next_offset: Offset,
-    /// The first flaw, if the end was not reached.
-    pub flaw: Option<Flaw>,
-    pub verdict: Verdict,
-}
-
-/// Scans a segment's tail in memory. `bytes` is everything after the synced position.
-pub fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
-    let (mut at, mut expected, mut flaw) = (0_usize, start, None);
-    while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
-        match check_batch(rest, expected) {
-            Ok((header, size)) => {
-                at = at.saturating_add(size);
-                expected = Expected::after(&header);
-            }
-            Err(found) => {
-                flaw = Some(found);
-                break;
-            }
-        }
-    }
-    let more = flaw.is_some() && has_sound_batch(bytes, at.saturating_add(1), expected.next_offset);
-    let verdict = verdict(flaw, expected.next_offset, witness, more);
-    Scanned { sound_bytes: at, next_offset: expected.next_offset, flaw, verdict }
-}
-
 /// The maximum number of candidates to checksum, because record data can be full of bytes that look like headers.
 pub const MAX_CANDIDATES: usize = 256;
-
-fn has_sound_batch(bytes: &[u8], start: usize, from: Offset) -> bool {
-    let mut at = start;
-    for _ in 0..MAX_CANDIDATES {
-        let Some((found, header)) = find_candidate(bytes, at, from) else {
-            return false;
-        };
-        let whole = header.size().and_then(|size| bytes.get(found..found.checked_add(size)?));
-        if whole.is_some_and(|whole| check_sum(&header, whole).is_ok()) {
-            return true;
-        }
-        at = found.saturating_add(1);
-    }
-    false
-}
 
 #[cfg(test)]
 mod tests;

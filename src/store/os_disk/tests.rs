@@ -40,7 +40,6 @@ fn files_do_what_the_trait_says() {
     disk.sync_dir(Path::new("")).unwrap();
     disk.sync_all().unwrap();
     assert!(disk.free_bytes().unwrap() > 0);
-    disk.is_own_mount().unwrap();
 }
 
 /// Another directory has taken the path of the one that was opened.

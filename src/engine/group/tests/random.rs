@@ -96,7 +96,6 @@ impl Clients {
                     self.bench.take(self.bench.group.record_commit(&claim, self.bench.now));
                 }
             }
-            17 => self.bench.take(self.bench.group.sync_not_stored(Refusal::NotCoordinator, self.bench.now)),
             _ => {
                 let ms = *self.rng.pick(&[0, 1, 1000, 5000, 11_000, 61_000]);
                 self.bench.pass(ms);

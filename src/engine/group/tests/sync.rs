@@ -68,18 +68,3 @@ fn late_and_repeated_syncs() {
     bench.sync_as("a", &[]);
     assert_eq!((bench.outcome(first).as_str(), bench.outcome(second).as_str()), ("RebalanceInProgress", "ok"));
 }
-
-#[test]
-fn a_sync_that_could_not_be_stored() {
-    // G-407h, G-446: the step with the leader's assignment is dropped.
-    let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
-    let b = bench.sync_as("b", &[]);
-    let step = bench.group.sync_not_stored(Refusal::NotCoordinator, bench.now);
-    assert!(!step.row_changed);
-    bench.take(step);
-    assert_eq!((bench.outcome(b).as_str(), bench.group.state_name()), ("NotCoordinator", "PreparingRebalance"));
-    // If the group has moved on meanwhile, nothing happens.
-    let bench = Bench::in_state("Stable");
-    let step = bench.group.sync_not_stored(Refusal::NotCoordinator, bench.now);
-    assert_eq!((step.next, step.replies.len()), (bench.group, 0));
-}

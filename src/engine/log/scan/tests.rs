@@ -24,6 +24,53 @@ fn sealed(base_offset: Offset, leader_epoch: i32, records: i32, payload: &[u8]) 
 
 const START: Expected = Expected { next_offset: 7, leader_epoch: 3 };
 
+/// The result of [`scan`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Scanned {
+    /// The total size of the leading valid batches.
+    sound_bytes: usize,
+    /// The offset after them.
+    next_offset: Offset,
+    /// The first flaw, if the end was not reached.
+    flaw: Option<Flaw>,
+    verdict: Verdict,
+}
+
+/// Scans a segment's tail in memory. `bytes` is everything after the synced position.
+fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
+    let (mut at, mut expected, mut flaw) = (0_usize, start, None);
+    while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
+        match check_batch(rest, expected) {
+            Ok((header, size)) => {
+                at = at.saturating_add(size);
+                expected = Expected::after(&header);
+            }
+            Err(found) => {
+                flaw = Some(found);
+                break;
+            }
+        }
+    }
+    let more = flaw.is_some() && has_sound_batch(bytes, at.saturating_add(1), expected.next_offset);
+    let verdict = verdict(flaw, expected.next_offset, witness, more);
+    Scanned { sound_bytes: at, next_offset: expected.next_offset, flaw, verdict }
+}
+
+fn has_sound_batch(bytes: &[u8], start: usize, from: Offset) -> bool {
+    let mut at = start;
+    for _ in 0..MAX_CANDIDATES {
+        let Some((found, header)) = find_candidate(bytes, at, from) else {
+            return false;
+        };
+        let whole = header.size().and_then(|size| bytes.get(found..found.checked_add(size)?));
+        if whole.is_some_and(|whole| check_sum(&header, whole).is_ok()) {
+            return true;
+        }
+        at = found.saturating_add(1);
+    }
+    false
+}
+
 #[test]
 fn a_torn_tail_at_every_cut() {
     let first = sealed(7, 3, 2, b"first");

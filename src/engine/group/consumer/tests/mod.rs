@@ -183,7 +183,7 @@ impl Bench {
             case: Case::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
-        let plan = self.state.plan_topic(&spec, &defaults).unwrap();
+        let plan = self.state.catalog().check_create(&spec, &defaults).unwrap();
         self.topics_made += 1;
         self.state.create_topic(TopicId([self.topics_made; 16]), name, plan);
         self.store(GroupEffects::default());
