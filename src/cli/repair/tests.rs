@@ -514,6 +514,26 @@ fn a_flipped_bit_in_any_other_file_of_a_log_costs_nothing() {
 }
 
 #[test]
+fn a_backup_with_the_same_flipped_leader_epoch_does_not_confirm_it() {
+    let mut harness = Harness::new(HarnessOptions { segment_bytes: 900, ..HarnessOptions::default() });
+    let part = harness.topic("t", 1)[0];
+    harness.stop();
+    harness.start(true);
+    (0..40).for_each(|_| assert!(harness.plain("v", part).is_ok()));
+    let sound = Data::left_by(harness, true, part, Vec::new());
+    for (path, bytes, _) in sound.batches().iter().filter(|(_, bytes, _)| bytes.start == 0) {
+        for bit in 0..3 {
+            let mut data = sound.copy();
+            // This is the last byte of the leader epoch.
+            data.flip(path, (bytes.start + 15) * 8 + bit);
+            let (linked, case) = (data.copy(), format!("bit {bit} of {}", path.display()));
+            assert!(data.repair(&Repair::default(), Some(&linked), None).is_done, "{case}");
+            assert!(data.files(".log") == sound.files(".log"), "{case}");
+        }
+    }
+}
+
+#[test]
 fn a_flipped_digit_in_the_file_of_leader_epochs_changes_no_batch() {
     // The number of batches that each start writes. A start without any has an epoch that no batch has.
     for counts in [[2, 0, 3, 0, 0], [0, 0, 2, 0, 2], [3, 0, 0, 3, 0], [1, 0, 1, 0, 0], [1, 1, 1, 1, 1]] {

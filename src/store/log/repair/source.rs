@@ -89,10 +89,12 @@ impl Source {
         Ok(Err(why))
     }
 
-    /// Whether the backup has a batch with this header.
+    /// Whether the backup has a batch with this header. Its file of leader epochs must agree, because a segment that is a
+    /// hard link has our damage too.
     pub(super) fn has(&mut self, header: &Header) -> Result<bool, StoreError> {
         skip_below(&mut self.checking, header.base_offset)?;
-        Ok(matches!(self.checking.peek()?, Some(Found::Batch(found)) if found.header == *header))
+        let is_filed = self.layout.epochs.at(header.base_offset).is_some_and(|(epoch, _)| epoch == header.leader_epoch);
+        Ok(is_filed && matches!(self.checking.peek()?, Some(Found::Batch(found)) if found.header == *header))
     }
 
     /// Returns the reason why the backup's batches must not go into the hole, if there is one.
