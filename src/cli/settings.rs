@@ -7,6 +7,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::{CLIENT_COMMANDS, values};
 use crate::config::Flags;
+use crate::engine::sort_by_key;
 
 const CONFIG: &str = "config-file";
 const DATA_DIR: &str = "data-dir";
@@ -44,7 +45,7 @@ pub(super) fn read(matches: &ArgMatches) -> Flags {
         let settings = settings.map(|(key, value)| (key.trim().to_owned(), value.clone(), format!("--set {key}")));
         let indices = [DATA_DIR, SET].map(|id| level.indices_of(id).into_iter().flatten());
         let mut written: Vec<_> = indices.into_iter().flatten().zip(dirs.chain(settings)).collect();
-        written.sort_by_key(|(index, _)| *index);
+        sort_by_key(&mut written, |(index, _)| *index);
         flags.set.extend(written.into_iter().map(|(_, setting)| setting));
     }
     flags

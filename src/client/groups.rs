@@ -10,6 +10,7 @@ use kafka_protocol::messages::{
 use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
+use crate::engine::sort_by;
 
 pub(super) const UNSUPPORTED_VERSION: i16 = 35;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
@@ -58,7 +59,7 @@ impl Cluster {
                 protocol_type: group.protocol_type.to_string(),
             }));
         }
-        groups.sort_by(|one, other| one.name.cmp(&other.name));
+        sort_by(&mut groups, |one, other| one.name.cmp(&other.name));
         Ok(groups)
     }
 

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
+use crate::engine::{sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
@@ -70,7 +71,7 @@ impl Cluster {
     pub async fn topics(&mut self) -> Result<Vec<Topic>, ClientError> {
         let response = self.fetch_metadata(None).await?;
         let mut topics: Vec<Topic> = response.topics.iter().map(topic).collect();
-        topics.sort_by(|one, other| one.name.cmp(&other.name));
+        sort_by(&mut topics, |one, other| one.name.cmp(&other.name));
         Ok(topics)
     }
 
@@ -106,7 +107,7 @@ impl Cluster {
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;
         let mut settings: Vec<Setting> = result.configs.iter().map(setting).collect();
-        settings.sort_by(|one, other| one.name.cmp(&other.name));
+        sort_by(&mut settings, |one, other| one.name.cmp(&other.name));
         Ok(settings)
     }
 
@@ -196,7 +197,7 @@ fn topic(metadata: &MetadataResponseTopic) -> Topic {
         replicas: partition.replica_nodes.len(),
     };
     let mut partitions: Vec<Partition> = metadata.partitions.iter().map(partition).collect();
-    partitions.sort_by_key(|partition| partition.index);
+    sort_by_key(&mut partitions, |partition| partition.index);
     let name = metadata.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
     Topic { name, internal: metadata.is_internal, partitions }
 }

@@ -40,7 +40,7 @@ pub mod refusal;
 mod shared_map;
 pub mod txn;
 
-pub use collect::CollectBTree;
+pub use collect::{CollectBTree, sort_by, sort_by_key};
 pub use ids::{
     Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
     TopicKey, TopicName, TransactionalId,

@@ -11,7 +11,7 @@ use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
 use crate::engine::group::share::Tally;
-use crate::engine::{CollectBTree, GroupId};
+use crate::engine::{CollectBTree, GroupId, sort_by};
 
 /// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -102,7 +102,7 @@ impl Groups {
     fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
         let mut labeled = self.labeled.lock();
         let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
-        lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
+        sort_by(&mut lags, |(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
         let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect_btree();
         labeled.retain(|group| existing.contains(group));
         for (group, _) in lags.iter().filter(|(group, _)| is_label(group)) {

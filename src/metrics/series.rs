@@ -1,7 +1,7 @@
 //! Typed handles for metric families. Every series of an enum label starts at 0, so that `rate()` sees the first event.
 
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use prometheus::core::{Collector, Metric};
 use prometheus::{
@@ -48,7 +48,7 @@ impl Registrar {
     pub(super) fn counters<L: Label>(&self, name: &str, help: &str, label: &str) -> Result<Counters<L>, Error> {
         let family = self.add(IntCounterVec::new(opts(name, help), &[label])?)?;
         let series = L::ALL.iter().map(|value| Ok((*value, family.get_metric_with_label_values(&[value.text()])?)));
-        Ok(Counters(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     /// Registers counters with two enum labels.
@@ -61,17 +61,17 @@ impl Registrar {
         let family = self.add(IntCounterVec::new(opts(name, help), &labels)?)?;
         let all = A::ALL.iter().flat_map(|a| B::ALL.iter().map(move |b| (*a, *b)));
         let series = all.map(|(a, b)| Ok(((a, b), family.get_metric_with_label_values(&[a.text(), b.text()])?)));
-        Ok(Counters(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     pub(super) fn gauges<L: Label>(&self, name: &str, help: &str, label: &str) -> Result<Gauges<L>, Error> {
         let family = self.add(IntGaugeVec::new(opts(name, help), &[label])?)?;
         let series = L::ALL.iter().map(|value| Ok((*value, family.get_metric_with_label_values(&[value.text()])?)));
-        Ok(Gauges(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     /// Registers one counter for each label value from the configuration.
-    pub(super) fn counters_named<L: Ord + Clone + AsRef<str>>(
+    pub(super) fn counters_named<L: Eq + Clone + AsRef<str>>(
         &self,
         name: &str,
         help: &str,
@@ -80,11 +80,11 @@ impl Registrar {
     ) -> Result<Counters<L>, Error> {
         let family = self.add(IntCounterVec::new(opts(name, help), &[label])?)?;
         let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));
-        Ok(Counters(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     /// Registers one gauge for each label value from the configuration.
-    pub(super) fn gauges_named<L: Ord + Clone + AsRef<str>>(
+    pub(super) fn gauges_named<L: Eq + Clone + AsRef<str>>(
         &self,
         name: &str,
         help: &str,
@@ -93,7 +93,7 @@ impl Registrar {
     ) -> Result<Gauges<L>, Error> {
         let family = self.add(IntGaugeVec::new(opts(name, help), &[label])?)?;
         let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));
-        Ok(Gauges(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     pub(super) fn histograms<L: Label>(
@@ -105,7 +105,7 @@ impl Registrar {
     ) -> Result<Histograms<L>, Error> {
         let family = self.add(HistogramVec::new(histogram_opts(name, help, buckets), &[label])?)?;
         let series = L::ALL.iter().map(|value| Ok((*value, family.get_metric_with_label_values(&[value.text()])?)));
-        Ok(Histograms(series.collect::<Result<_, Error>>()?))
+        Series::of(series)
     }
 
     /// The caller must bound the number of label values.
@@ -138,53 +138,59 @@ fn histogram_opts(name: &str, help: &str, buckets: &[f64]) -> HistogramOpts {
     HistogramOpts::new(name, help).namespace("oncelog").buckets(buckets.to_vec())
 }
 
-/// One counter for each value of a closed label set.
+/// One metric for each value of a closed label set. The sets are so small that a list is the quickest to search.
 #[derive(Debug)]
-pub(super) struct Counters<L>(BTreeMap<L, IntCounter>);
+pub(super) struct Series<L, M>(Vec<(L, M)>);
 
-impl<L: Ord> Counters<L> {
+pub(super) type Counters<L> = Series<L, IntCounter>;
+pub(super) type Gauges<L> = Series<L, IntGauge>;
+pub(super) type Histograms<L> = Series<L, Histogram>;
+
+impl<L: PartialEq, M> Series<L, M> {
+    fn of(all: impl Iterator<Item = Result<(L, M), Error>>) -> Result<Self, Error> {
+        all.collect::<Result<_, _>>().map(Self)
+    }
+
+    fn find(&self, label: &L) -> Option<&M> {
+        self.0.iter().find(|(own, _)| own == label).map(|(_, metric)| metric)
+    }
+}
+
+impl<L: PartialEq> Counters<L> {
     pub(super) fn get(&self, label: &L) -> u64 {
-        self.0.get(label).map_or(0, IntCounter::get)
+        self.find(label).map_or(0, IntCounter::get)
     }
 
     pub(super) fn inc(&self, label: impl Borrow<L>) {
-        if let Some(series) = self.0.get(label.borrow()) {
+        if let Some(series) = self.find(label.borrow()) {
             series.inc();
         }
     }
 
     pub(super) fn add(&self, label: L, count: u64) {
-        self.0.get(&label).into_iter().for_each(|series| series.inc_by(count));
+        self.find(&label).into_iter().for_each(|series| series.inc_by(count));
     }
 }
 
-/// One gauge for each value of a closed label set.
-#[derive(Debug)]
-pub(super) struct Gauges<L>(BTreeMap<L, IntGauge>);
-
-impl<L: Ord> Gauges<L> {
+impl<L: PartialEq> Gauges<L> {
     pub(super) fn get(&self, label: &L) -> i64 {
-        self.0.get(label).map_or(0, IntGauge::get)
+        self.find(label).map_or(0, IntGauge::get)
     }
 
     pub(super) fn set(&self, label: L, value: i64) {
-        if let Some(series) = self.0.get(&label) {
+        if let Some(series) = self.find(&label) {
             series.set(value);
         }
     }
 
     pub(super) fn add(&self, label: impl Borrow<L>, change: i64) {
-        if let Some(series) = self.0.get(label.borrow()) {
+        if let Some(series) = self.find(label.borrow()) {
             series.add(change);
         }
     }
 }
 
-/// One histogram for each value of a closed label set.
-#[derive(Debug)]
-pub(super) struct Histograms<L>(BTreeMap<L, Histogram>);
-
-impl<L: Ord> Histograms<L> {
+impl<L: PartialEq> Histograms<L> {
     /// Returns the lowest bucket bound that covers the 99th percentile of every series. Returns `None` if there are no
     /// observations or the percentile is above the last bucket.
     pub(super) fn p99(&self) -> Option<f64> {
@@ -195,12 +201,12 @@ impl<L: Ord> Histograms<L> {
             let bucket = all.get_bucket().iter().find(|bucket| bucket.cumulative_count() >= wanted);
             bucket.map_or(f64::INFINITY, |bucket| bucket.upper_bound())
         };
-        let used = self.0.values().filter(|series| series.get_sample_count() > 0);
+        let used = self.0.iter().map(|(_, series)| series).filter(|series| series.get_sample_count() > 0);
         used.map(bound).reduce(f64::max).filter(|bound| bound.is_finite())
     }
 
     pub(super) fn observe(&self, label: L, value: f64) {
-        if let Some(series) = self.0.get(&label) {
+        if let Some(series) = self.find(&label) {
             series.observe(value);
         }
     }

@@ -5,7 +5,7 @@ use prometheus::{Error, GaugeVec, IntCounter};
 
 use super::Metrics;
 use super::series::Registrar;
-use crate::engine::TopicName;
+use crate::engine::{TopicName, sort_by};
 
 /// The maximum number of topics or groups with their own series.
 pub(super) const CAP: usize = 200;
@@ -58,7 +58,7 @@ impl ByTopic {
     /// Replaces all values. The topics with the most lag get their own series.
     fn fill(&self, mut lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
         let held = self.filling.lock();
-        lags.sort_by(|(a, x), (b, y)| {
+        sort_by(&mut lags, |(a, x), (b, y)| {
             y.records.cmp(&x.records).then(y.seconds.total_cmp(&x.seconds)).then_with(|| a.cmp(b))
         });
         let folded = lags.split_off(lags.len().min(CAP));

@@ -283,7 +283,7 @@ impl Broker {
         let router = Arc::clone(self.router());
         // There may be thousands of unopened partitions. Their files do not change, so list them before blocking
         // writes.
-        let unopened = tokio::task::spawn_blocking(move || unopened(&router)).await;
+        let unopened = super::futures::blocking(move || unopened(&router)).await;
         let unopened = Arc::new(unopened.map_err(|_| BackupRefusal::Stopping)?);
         for _ in 0..TRIES {
             let (to, taken) = oneshot::channel();
@@ -323,7 +323,7 @@ impl Broker {
         };
         let cuts = ended.as_ref().map(|active| active.cuts.clone()).unwrap_or_default();
         // Large files take long to remove, so the caller does not wait.
-        drop(tokio::task::spawn_blocking(move || remove_retained(ended, &router)));
+        drop(super::futures::blocking(move || remove_retained(ended, &router)));
         Ok(cuts)
     }
 }

@@ -68,7 +68,7 @@ impl CodecPool {
     ) -> Option<T> {
         // The semaphore is never closed, so this cannot fail.
         let permits = Arc::clone(&self.permits).acquire_many_owned(permits).await;
-        let done = tokio::task::spawn_blocking(move || {
+        let done = super::futures::blocking(move || {
             let done = work(limits);
             drop(permits);
             done

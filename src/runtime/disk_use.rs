@@ -26,7 +26,7 @@ impl Broker {
             drop(permit);
             (disk, sizes)
         };
-        let Ok((disk, sizes)) = tokio::task::spawn_blocking(scan).await else {
+        let Ok((disk, sizes)) = super::futures::blocking(scan).await else {
             tracing::error!("the scan of partition sizes failed");
             return Err(Refusal::KafkaStorageError);
         };

@@ -1,8 +1,19 @@
-//! Ways to await futures on the caller's task.
+//! Ways to await futures on the caller's task, and work on another thread.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::Poll;
+
+use tokio::sync::oneshot;
+
+/// Starts `work` on a blocking thread, and fails only if it panics or the runtime ends first. Unlike `spawn_blocking`,
+/// this does not have a whole task compiled for each caller.
+pub fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> oneshot::Receiver<T> {
+    let (done, result) = oneshot::channel();
+    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(done.send(work())));
+    drop(tokio::task::spawn_blocking(work));
+    result
+}
 
 enum Part<F: Future> {
     Running(Pin<Box<F>>),

@@ -38,7 +38,7 @@ impl Broker {
         let scan = move || -> BTreeMap<PartitionId, LogEnds> {
             parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect_btree()
         };
-        tokio::task::spawn_blocking(scan).await.unwrap_or_else(|error| {
+        super::futures::blocking(scan).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the scan of partition end offsets failed");
             BTreeMap::new()
         })

@@ -307,7 +307,7 @@ impl Broker {
     ) -> Result<T, Refusal> {
         let reader = readable.reader()?;
         let permit = Arc::clone(&self.reads.blocking).acquire_owned().await;
-        let done = tokio::task::spawn_blocking(move || {
+        let done = super::futures::blocking(move || {
             let done = work(&reader);
             drop(permit);
             done

@@ -1,5 +1,7 @@
 //! Keeps `log.level` directives working that name a module of an earlier release.
 
+use crate::engine::sort_by_key;
+
 /// The old and the current path of each module that logs and was renamed or moved, sorted by the old one.
 const RENAMED: &[(&str, &str)] = &[
     ("backup", "cli::backup"),
@@ -40,7 +42,7 @@ pub(super) fn with_current_names(directives: &str) -> String {
         }
     }
     // Of two directives for one target the later counts. That must be the one that was more specific, or a written one.
-    added.sort_by_key(|(specificity, _)| *specificity);
+    sort_by_key(&mut added, |(specificity, _)| *specificity);
     added.into_iter().map(|(_, directive)| directive + ",").collect::<String>() + directives
 }
 

@@ -12,9 +12,9 @@ use super::workload::{Workload, every, pick};
 use crate::client::{ClientError, Producer};
 
 pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
-    tasks.spawn(forever(Arc::clone(workload), hang));
-    tasks.spawn(forever(Arc::clone(workload), share_an_id));
-    tasks.spawn(forever(Arc::clone(workload), stutter));
+    tasks.spawn(forever(workload, hang));
+    tasks.spawn(forever(workload, share_an_id));
+    tasks.spawn(forever(workload, stutter));
 }
 
 const HANG_TIMEOUT_MS: i32 = 20_000;

@@ -14,6 +14,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::io::{self, Write};
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,11 +111,18 @@ async fn run_load(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Sen
     if idle { Err(DemoError::Idle(workload.counters.last_failure())) } else { Ok(written?) }
 }
 
-/// Restarts a task after each failure.
-async fn forever<F>(workload: Arc<Workload>, task: impl Fn(Arc<Workload>) -> F)
+/// Restarts a task after each failure. The result is boxed, so that all tasks are of one type.
+fn forever<F>(workload: &Arc<Workload>, task: impl Fn(Arc<Workload>) -> F + Send + 'static) -> Boxed<()>
 where
-    F: Future<Output = Result<Infallible, ClientError>>,
+    F: Future<Output = Result<Infallible, ClientError>> + Send + 'static,
 {
+    Box::pin(restart(Arc::clone(workload), Box::new(move |workload| Box::pin(task(workload)))))
+}
+
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type Task = Box<dyn Fn(Arc<Workload>) -> Boxed<Result<Infallible, ClientError>> + Send>;
+
+async fn restart(workload: Arc<Workload>, task: Task) {
     let mut pause = MIN_BACKOFF;
     loop {
         let began = Instant::now();

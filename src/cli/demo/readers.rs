@@ -19,23 +19,23 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 
 pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
-    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+    tasks.spawn(forever(workload, |workload| async move {
         let payments = workload.payments.clone();
         let consumer = GroupConsumer::new(&workload, "demo-statement", &payments, Isolation::ReadCommitted).await?;
         read_steadily(&workload, consumer, Isolation::ReadCommitted).await
     }));
     // This consumer is blocked while an open transaction has records in its partition.
-    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+    tasks.spawn(forever(workload, |workload| async move {
         let audit = workload.audit.clone();
         let consumer = GroupConsumer::new(&workload, "demo-audit-committed", &audit, Isolation::ReadCommitted).await?;
         read_steadily(&workload, consumer, Isolation::ReadCommitted).await
     }));
-    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+    tasks.spawn(forever(workload, |workload| async move {
         let audit = workload.audit.clone();
         let consumer = GroupConsumer::new(&workload, "demo-audit-all", &audit, Isolation::ReadUncommitted).await?;
         read_steadily(&workload, consumer, Isolation::ReadUncommitted).await
     }));
-    tasks.spawn(forever(Arc::clone(workload), read_in_bursts));
+    tasks.spawn(forever(workload, read_in_bursts));
 }
 
 async fn read_steadily(

@@ -16,13 +16,13 @@ const TIMEOUT_MS: i32 = 30_000;
 const SETTLEMENT: &str = "demo-settlement";
 
 pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
-    tasks.spawn(forever(Arc::clone(workload), web_shop));
-    tasks.spawn(forever(Arc::clone(workload), branch));
+    tasks.spawn(forever(workload, web_shop));
+    tasks.spawn(forever(workload, branch));
     for id in ["demo-payer-1", "demo-payer-2"] {
-        tasks.spawn(forever(Arc::clone(workload), move |workload| pay(workload, id)));
+        tasks.spawn(forever(workload, move |workload| pay(workload, id)));
     }
     for id in ["demo-settler-1", "demo-settler-2"] {
-        tasks.spawn(forever(Arc::clone(workload), move |workload| settle(workload, id)));
+        tasks.spawn(forever(workload, move |workload| settle(workload, id)));
     }
 }
 

@@ -18,10 +18,10 @@ pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism
 pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
-use crate::engine::Refusal;
 use crate::engine::client_metrics::Subscriptions;
 use crate::engine::quota::Quotas;
 use crate::engine::shared_map::SharedMap;
+use crate::engine::{Refusal, sort_by_key};
 use host::Host;
 
 /// The only name that the cluster resource has.
@@ -147,7 +147,7 @@ impl Access {
         let mut all = self.users.get(user).map(|all| all.to_vec()).unwrap_or_default();
         all.retain(|(stored, _)| *stored != mechanism);
         all.extend(credential.map(|credential| (mechanism, credential)));
-        all.sort_by_key(|(mechanism, _)| *mechanism);
+        sort_by_key(&mut all, |(mechanism, _)| *mechanism);
         if all.is_empty() {
             self.users.remove(user);
         } else {

@@ -8,7 +8,7 @@ use crate::engine::catalog::create::no_such_topic;
 use crate::engine::catalog::keys::{ConfigKey, Fallback};
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{CollectBTree, Refusal, sort_by};
 
 #[cfg(test)]
 mod tests;
@@ -203,7 +203,7 @@ impl TopicSettings {
         let known = self.visible_keys().filter(|key| wanted.has(key.name)).map(|key| self.describe_key(key, defaults));
         let unknown = self.unknown().filter(|name| wanted.has(name)).map(describe_unknown);
         let mut entries: Vec<_> = known.chain(unknown).collect();
-        entries.sort_by(|a, b| a.name.cmp(&b.name));
+        sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
         entries
     }
 
@@ -257,7 +257,7 @@ fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntr
     for (key, fallback) in all_fallbacks().filter(|(_, fallback)| wanted.has(fallback.name)) {
         entries.push(describe_fallback(key, fallback, defaults));
     }
-    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
     entries
 }
 
@@ -276,7 +276,7 @@ fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<Confi
             entry
         })
         .collect();
-    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
     entries
 }
 

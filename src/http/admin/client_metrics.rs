@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
-use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::client_metrics::Report;
+use crate::engine::{Refusal, sort_by};
 use crate::http::ApiError;
 use crate::http::v1::Page;
 use crate::wire::otlp::{self, SampleKind};
@@ -22,7 +22,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn list(call: Call) -> RouteResult {
     let mut items: Vec<_> = reports(&call.state).iter().map(|report| ReportingClient::of(report)).collect();
-    items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
+    sort_by(&mut items, |a, b| a.client_id.cmp(&b.client_id));
     ok(&Page::whole(items))
 }
 
@@ -112,7 +112,7 @@ impl ClientReport {
             let value = Some(sample.value).filter(|value| value.is_finite());
             metrics.push(DataPoint { name: sample.name, kind: kind.to_owned(), labels: sample.labels, value });
         })?;
-        metrics.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
+        sort_by(&mut metrics, |a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
         Ok(Self { client: ReportingClient::of(report), metrics })
     }
 }

@@ -10,7 +10,7 @@ use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::clients::LastClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::{CollectBTree, Now, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{CollectBTree, Now, PartitionId, Producer, Refusal, TransactionalId, sort_by_key};
 use crate::http::response::json;
 use crate::http::v1::{
     Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
@@ -117,7 +117,7 @@ impl Ops {
             .filter(|(part, view)| holds_back(view) && is_visible(permissions, &catalog, *part))
             .collect();
         let since = |view: &Published| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
-        held.sort_by_key(|(part, view)| (since(view), *part));
+        sort_by_key(&mut held, |(part, view)| (since(view), *part));
         let total = held.len();
         held.truncate(MAX_BLOCKED_LISTED);
         let producers: BTreeSet<i64> =

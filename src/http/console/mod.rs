@@ -143,7 +143,7 @@ impl Console {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let console = Arc::clone(self);
-        tokio::task::spawn_blocking(move || work(&console)).await.map_err(ApiError::internal)
+        crate::runtime::futures::blocking(move || work(&console)).await.map_err(ApiError::internal)
     }
 }
 

@@ -126,7 +126,8 @@ impl Port {
         let (status, kind, bytes, header) = match reply {
             ApiReply::Events(events) => return Ok(events::response(events).map(Either::Right)),
             ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
-                let compressed = tokio::task::spawn_blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+                let compressed =
+                    crate::runtime::futures::blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
                 let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
                 (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
             }

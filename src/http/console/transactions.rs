@@ -13,7 +13,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::partition::{AdminMarker, TxnProtocol};
 use crate::engine::txn::end::EndCause;
-use crate::engine::{Offset, Outcome, Producer, Refusal};
+use crate::engine::{Offset, Outcome, Producer, Refusal, sort_by_key};
 use crate::http::admin::transactions::{is_visible, named};
 use crate::http::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
 use crate::http::{Caller, rights};
@@ -261,7 +261,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
         all.push((end.at_us, Kind::Decided { outcome: outcome_name(end.outcome), partitions }, None));
     }
     let mut markers: Vec<_> = timeline.parts.iter().filter_map(|entry| Some((entry.marker?, entry.part))).collect();
-    markers.sort_by_key(|((at_us, _), _)| *at_us);
+    sort_by_key(&mut markers, |((at_us, _), _)| *at_us);
     let mut done = 0;
     for ((at_us, result), part) in markers {
         let kind = match result {
@@ -276,7 +276,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
     }
     all.extend(timeline.finished_us.map(|at_us| (at_us, Kind::Over, None)));
     all.retain(|(_, _, part)| part.is_none_or(|part| catalog.part(part).is_some()));
-    all.sort_by_key(|(at_us, _, _)| *at_us);
+    sort_by_key(&mut all, |(at_us, _, _)| *at_us);
     let location = |part: Option<_>| named(catalog, part?);
     all.into_iter()
         .map(|(at_us, kind, part)| TimelineEntry { at_ms: at_us / 1_000, kind, location: location(part) })

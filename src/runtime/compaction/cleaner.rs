@@ -12,7 +12,7 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine::catalog::BrokerLevels;
 use crate::engine::compaction::{Compaction, Need};
-use crate::engine::{PartitionId, TopicId};
+use crate::engine::{PartitionId, TopicId, sort_by};
 use crate::runtime::messages::Outgoing;
 use crate::runtime::partition::published::Availability;
 use crate::runtime::router::Router;
@@ -95,7 +95,7 @@ impl Cleaner {
     fn sweep(&mut self, may_roll: bool) -> Result<bool, Stopped> {
         let mut has_worked = false;
         let mut candidates = self.survey(may_roll);
-        candidates.sort_by(|one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
+        sort_by(&mut candidates, |one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
         for candidate in &candidates {
             match self.compact(candidate)? {
                 Ok(is_complete) => {

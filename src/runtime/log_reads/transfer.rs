@@ -65,7 +65,7 @@ impl ReadAhead {
     /// Does nothing if all sending threads are busy.
     pub fn start(self) {
         let Some(Ok(permit)) = self.threads.map(Semaphore::try_acquire_owned) else { return };
-        drop(tokio::task::spawn_blocking(move || {
+        drop(crate::runtime::futures::blocking(move || {
             for error in self.reads.iter().filter_map(|(reader, read)| reader.verify_ahead(read).err()) {
                 tracing::debug!(%error, "records cannot be verified ahead; the Fetch that reaches them tries again");
             }
@@ -168,12 +168,12 @@ impl Transfer {
     ) -> io::Result<T> {
         let source = Arc::clone(self.source()?);
         let permit = Arc::clone(&source.threads).acquire_owned().await;
-        let done = tokio::task::spawn_blocking(move || {
+        let done = crate::runtime::futures::blocking(move || {
             let done = work(&source.extent);
             drop(permit);
             done
         });
-        done.await?
+        done.await.map_err(io::Error::other)?
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
 use super::{FILES, FIRST_BYTES};
+use crate::engine::sort_by_key;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
@@ -58,7 +59,7 @@ impl StoredJournal {
             let input = JournalFile::open(disk, name)?;
             halves.push((input.groups(id, 1)?.first().map(|group| group.header.number), input));
         }
-        halves.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
+        sort_by_key(&mut halves, |(first, _)| std::cmp::Reverse(*first));
         let mut found: BTreeMap<u64, StoredGroup> = BTreeMap::new();
         for (first, input) in halves {
             let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);

@@ -8,9 +8,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::directory::{DirOwner, dir_owner};
-use crate::engine::PartitionId;
 use crate::engine::catalog::{Case, Topic};
 use crate::engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
+use crate::engine::{PartitionId, sort_by_key};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -87,7 +87,7 @@ pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<BTreeMap<Partition
     }
     for (dir, mut claims) in claims.into_iter().filter(|(_, claims)| claims.len() > 1) {
         let owner = dir_owner(disk, Path::new(&dir))?;
-        claims.sort_by_key(|(part, topic)| (owner != DirOwner::Topic(topic.id), *part));
+        sort_by_key(&mut claims, |(part, topic)| (owner != DirOwner::Topic(topic.id), *part));
         let Some(((_, keeper), others)) = claims.split_first() else { continue };
         for (part, topic) in others {
             let (name, keeper) = (&topic.name, &keeper.name);

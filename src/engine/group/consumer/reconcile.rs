@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::member::{ConsumerMember, Held};
 use super::{Assignor, ConsumerGroup, Draft};
-use crate::engine::{CollectBTree, MemberId, PartitionId};
+use crate::engine::{CollectBTree, MemberId, PartitionId, sort_by_key};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
@@ -62,7 +62,7 @@ impl Draft<'_> {
         let before = Arc::clone(&self.group.members);
         let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
         // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
-        members.sort_by_key(|member| (member.instance.is_none(), member.instance.as_ref()));
+        sort_by_key(&mut members, |member| (member.instance.is_none(), member.instance.as_ref()));
         let targets = self.group.assignor().assign(&members, self.context.catalog);
         self.group.assigned_at = Some(self.context.revision);
         let mut changed = false;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::{Incomplete, LogState};
 use crate::engine::batch::{Header, add_sequence};
 use crate::engine::partition::{Aborted, OpenTransaction};
-use crate::engine::{Offset, Outcome, Producer};
+use crate::engine::{Offset, Outcome, Producer, sort_by_key};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]
@@ -293,7 +293,7 @@ impl<'a> Outcomes<'a> {
             let producer = Producer { id: *id, epoch: writers.get(id).map_or(0, |writer| writer.epoch) };
             settled.markers.insert(*offset, (producer, Outcome::Abort));
         }
-        wanted.sort_by_key(|wanted| wanted.offsets.end);
+        sort_by_key(&mut wanted, |wanted| wanted.offsets.end);
         for Wanted { producer, outcome, offsets } in wanted {
             let within = |loss: &Range<Offset>| loss.start.max(offsets.start)..loss.end.min(offsets.end);
             match losses.iter().flat_map(within).find(|offset| !settled.markers.contains_key(offset)) {
@@ -301,7 +301,7 @@ impl<'a> Outcomes<'a> {
                 None => settled.unplaced.push(producer.id),
             }
         }
-        settled.incomplete.sort_by_key(|incomplete| incomplete.offset);
+        sort_by_key(&mut settled.incomplete, |incomplete| incomplete.offset);
         settled
     }
 }
