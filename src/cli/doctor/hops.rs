@@ -12,7 +12,6 @@ use super::report::Report;
 use crate::client::connection::Connection;
 use crate::client::{Bootstrap, ClientError, Security, dial};
 use crate::config::HostPort;
-use crate::engine::sort_by_key;
 
 /// The timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -130,7 +129,7 @@ async fn check_address(
     }
     let Some(metadata) = first else {
         // A TLS or SASL error is more useful to report than a refused connection.
-        sort_by_key(&mut failure, |(_, why)| matches!(why, HopError::Refused(_)));
+        failure.sort_by_key(|(_, why)| matches!(why, HopError::Refused(_)));
         return Err(failure.pop().map_or(HopError::Name, |(_, why)| why));
     };
     for (address, why) in failure {

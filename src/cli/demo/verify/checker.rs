@@ -5,8 +5,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::CollectBTree;
-
 /// Each transaction writes one record to each of this many partitions.
 pub(super) const PARTS: usize = 3;
 /// The maximum number of problems that are listed individually.
@@ -167,8 +165,8 @@ pub(super) struct Checker {
 impl Checker {
     /// `known` must be a snapshot from before the end offsets were requested.
     pub(super) fn new(known: BTreeMap<String, Series>) -> Self {
-        let series = known.into_iter().map(|(name, series)| (name, (series, <[Coverage; PARTS]>::default())));
-        Self { series: series.collect_btree(), findings: Findings::default() }
+        let series = known.into_iter().map(|(name, series)| (name, (series, <[Coverage; PARTS]>::default()))).collect();
+        Self { series, findings: Findings::default() }
     }
 
     /// Adds a record of partition `part`, whose log start offset is `start`. Unknown series are ignored.
