@@ -12,6 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::engine::batch::{CodecBudget, Header};
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::broker::Broker;
+use crate::runtime::partition::published::Availability;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
 use crate::store::log::repair::REPAIR_ADVICE;
@@ -202,9 +203,15 @@ pub enum Portion {
     Larger(Header),
 }
 
-fn portion(readable: &Readable, from: Offset, outcome: ReadOutcome) -> Result<Portion, Refusal> {
+fn portion(readable: &Readable, range: ReadRange, outcome: ReadOutcome) -> Result<Portion, Refusal> {
+    let view = &readable.published;
+    let reaches_damage = view.availability == Availability::Damaged && range.limit >= view.last_stable;
     match outcome {
-        ReadOutcome::Bytes { .. } if readable.starts_after(from) => Err(Refusal::OffsetOutOfRange),
+        ReadOutcome::Bytes { .. } if readable.starts_after(range.from) => Err(Refusal::OffsetOutOfRange),
+        // Compaction has removed all that lies before the damage. Without an error, the reader would wait for ever.
+        ReadOutcome::Bytes { bytes, .. } if bytes.is_empty() && range.at_least_one && reaches_damage => {
+            Err(Refusal::KafkaStorageError)
+        }
         ReadOutcome::Bytes { bytes, next_offset } => Ok(Portion::Batches(Batches { bytes, next_offset })),
         ReadOutcome::TooLarge(header) => Ok(Portion::Larger(header)),
         ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
@@ -229,7 +236,7 @@ impl Broker {
             outcome =
                 self.blocking(readable, range.from, move |reader| reader.read(&range.request(ReadMode::Block))).await?;
         }
-        portion(readable, range.from, outcome)
+        portion(readable, range, outcome)
     }
 
     /// Returns the producer id and first offset of the aborted transactions that overlap `from..upper`, ordered by

@@ -151,6 +151,14 @@ fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
 }
 
 #[test]
+fn a_consumer_gets_an_error_if_only_a_gap_of_compaction_lies_before_the_damage() {
+    let mut story = String::new();
+    play(Path::new(env!("CARGO_BIN_EXE_oncelog")), 615_849_352, &mut story);
+    // This is the length of a batch that follows a gap.
+    assert!(story.contains("byte 106 in table-0/00000000000000000022.log"), "the seed makes another case: {story}");
+}
+
+#[test]
 fn a_flipped_bit_gives_the_right_answers_or_an_error() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let first = number("FLIP_SEED").unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);

@@ -93,7 +93,7 @@ impl Broker {
                 self.blocking(readable, from, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
         }
         let extent = match selection {
-            Selection::Read(outcome) => return portion(readable, from, outcome).map(Selected::Read),
+            Selection::Read(outcome) => return portion(readable, range, outcome).map(Selected::Read),
             Selection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
             Selection::Extent(extent) => extent,
         };
