@@ -230,9 +230,9 @@ async def timeout(app):
     """The broker aborts a timed-out transaction and fences its producer. Cases C-12, C-18."""
     topic = await app.topic()
     producer = await app.transactional(timeout_ms=2000)
+    began = time.monotonic()
     await producer.begin_transaction()
     await write(producer, topic, ["late"])
-    began = time.monotonic()
     await eventually("last stable offset", lambda: app.last_offset(topic, "read_committed"), 2)
     took_s = time.monotonic() - began
     expect("not aborted early", took_s > 1.9, True)

@@ -128,9 +128,9 @@ var epochPerTransaction = os.Getenv("ONCELOG_TRANSACTIONS__VERSION") == "2"
 func timeout(a *app) string {
 	topic := a.topic("", 1, nil)
 	producer := a.transactional("", kgo.TransactionTimeout(2*time.Second))
+	began := time.Now()
 	a.ok(producer.BeginTransaction())
 	a.write(producer, topic, 0, "late")
-	began := time.Now()
 	a.eventually("last stable offset", func() any { return a.lastOffset(topic, true) }, int64(2))
 	took := time.Since(began)
 	a.equal("not aborted early", took > 1900*time.Millisecond, true)

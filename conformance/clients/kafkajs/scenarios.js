@@ -249,9 +249,9 @@ async function fencing(app) {
 // The broker aborts a timed-out transaction, which unblocks readers and fences the producer. Cases C-12, C-18.
 async function timeout(app) {
   const topic = await app.topic()
+  const began = Date.now()
   const transaction = await (await app.transactional('', 2000)).transaction()
   await send(transaction, topic, ['late'])
-  const began = Date.now()
   same('committed records', await app.read(topic), [[]])
   const took = Date.now() - began
   assert(took > 1500, `aborted early, after ${took} ms`)

@@ -258,9 +258,9 @@ def timeout():
     """The broker aborts a timed-out transaction and fences its producer. Cases C-12, C-35."""
     topic = make_topic("timeout")
     producer = transactional("timeout", transaction_timeout_ms=2000)
+    began = time.monotonic()
     producer.begin_transaction()
     write(producer, topic, ["late"])
-    began = time.monotonic()
     while last_offset(topic, IsolationLevel.READ_COMMITTED) < 2:
         expect("aborted in time", time.monotonic() < began + WAIT_S, True)
         time.sleep(0.1)

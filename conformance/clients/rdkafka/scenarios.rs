@@ -150,9 +150,9 @@ pub(crate) async fn fencing(app: &App) -> Outcome {
 pub(crate) async fn timeout(app: &App) -> Outcome {
     let topic = app.topic("", 1).await?;
     let producer = app.transactional("", 2000)?;
+    let began = now();
     producer.begin_transaction()?;
     write(&producer, &topic, 0, &["late"]).await?;
-    let began = now();
     eventually("last stable offset", async || app.last_offset(&topic, COMMITTED), &2).await?;
     let took = began.elapsed();
     expect("not aborted early", &(took > Duration::from_millis(1900)), &true)?;

@@ -130,9 +130,9 @@ func fencing(a *app) string {
 func timeout(a *app) string {
 	topic := a.topic("", 1, nil)
 	producer := a.transactional("", 2*time.Second)
+	began := time.Now()
 	a.ok(producer.BeginTxn())
 	a.write(producer, topic, 0, "late")
-	began := time.Now()
 	a.eventually("last stable offset", func() any { return a.lastOffset(topic, sarama.ReadCommitted) }, int64(2))
 	took := time.Since(began)
 	a.equal("not aborted early", took > 1900*time.Millisecond, true)

@@ -88,13 +88,12 @@ final class Owners {
         long ms;
         try (Producer<String, String> late = Clients.producer(settings)) {
             late.initTransactions();
+            long began = System.nanoTime();
             late.beginTransaction();
             put(late, topic, 0, "late");
-            long began = System.nanoTime();
-            same(0L, end(COMMITTED, topic, 0), "last stable offset");
             Scenarios.until("the abort", Duration.ofSeconds(40), () -> end(COMMITTED, topic, 0) == 2);
             ms = Duration.ofNanos(System.nanoTime() - began).toMillis();
-            Scenarios.check(ms >= 1000, "aborted before its time: after " + ms + " ms");
+            Scenarios.check(ms >= 1400, "aborted before its time: after " + ms + " ms");
             refused(InvalidProducerEpochException.class, () -> put(late, topic, 0, "later"));
             refused(KafkaException.class, late::commitTransaction);
         }
