@@ -33,6 +33,7 @@ LIMIT_MINUTES = 25
 # How long a step may take to stop its brokers and unmount its volumes.
 GRACE_SECONDS = 30
 PASSED_LINES = 12
+FAILED_LINES = 20
 
 
 class Tier(IntEnum):
@@ -224,6 +225,12 @@ def main(words: list[str]) -> int:
     for step in steps:
         print(f"{results[step.name].outcome:10} {step.name:18} {results[step.name].seconds:5.0f} s")
     print(f"{'':10} {'side by side':18} {time.monotonic() - began:5.0f} s")
+    # Whoever sees only the end of the output must still learn what went wrong.
+    for name, result in results.items():
+        if result.outcome not in ("passed", "NOT RUN"):
+            lines = (LOGS / f"{name}.log").read_text(errors="replace").splitlines()
+            telling = [line for line in lines if re.search(r"FAIL|panicked at|^error|^not ok|✖", line)]
+            print(f"\n== {name}: {result.outcome}", *(telling or lines)[-FAILED_LINES:], sep="\n")
     return 0 if all(result.outcome == "passed" for result in results.values()) else 1
 
 
