@@ -3,7 +3,7 @@
 use jiff::{Span, SpanRelativeTo};
 
 /// Parses a duration such as `2h` or `PT2H`.
-pub(crate) fn duration_ms(text: &str) -> Result<i64, String> {
+pub fn duration_ms(text: &str) -> Result<i64, String> {
     let length = text.parse::<Span>().ok().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
     let length =
         length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());

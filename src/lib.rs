@@ -4,11 +4,13 @@
 
 pub mod api;
 pub mod auth;
+// The binary compiles the commands, which lowers the compiler's peak memory. Their tests need the harness here.
+#[cfg(test)]
 pub mod cli;
 pub mod client;
 pub mod clock;
 pub mod config;
-mod duration;
+pub mod duration;
 pub mod engine;
 pub mod http;
 mod http_client;

@@ -1,18 +1,22 @@
 //! The oncelog binary: arguments, configuration, run, exit code.
 
+#[expect(unreachable_pub, reason = "the library compiles these files too, for their tests")]
+mod cli;
+
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use oncelog::cli::{self, Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
 use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Dependencies;
-use oncelog::{server, telemetry};
+use oncelog::{auth, client, clock, config, duration, engine, http, server, store, telemetry};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -137,7 +141,7 @@ fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError>
     named.map_or_else(|| Ok(load(flags)?.config.data_dir), |dir| Ok(dir.to_path_buf()))
 }
 
-fn back_up(args: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
+fn back_up(args: &backup::Backup, flags: &Flags) -> Result<(), Failure> {
     // The broker reports its data directory. The configured one is a fallback.
     let data_dir = match (load(flags), &args.admin) {
         (Ok(loaded), _) => Some(loaded.config.data_dir),

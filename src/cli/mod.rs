@@ -37,24 +37,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::config::{ConfigError, Flags};
 
-pub use acl::{AclCommand, Acls, Rule};
-pub use backup::{Backup, Restore};
-pub use client_metrics::ClientMetrics;
-pub use completions::Completions;
-pub use consume::Consume;
 pub use credentials::Credentials;
-pub use demo::Demo;
-pub use dev_certs::DevCerts;
-pub use doctor::Doctor;
-pub use fault::{Fault, FaultCommand};
-pub use group::{Group, GroupCommand};
-pub use produce::Produce;
-pub use repair::Repair;
-pub use reset::{Reset, ResetPosition, TopicArg};
-pub use topic::{Topic, TopicCommand};
-pub use txn::{Txn, TxnCommand};
-pub use user::{NewPassword, User, UserCommand};
-pub use verify::Verify;
 
 const AFTER_HELP: &str = "\
 Settings come from oncelog.toml, then the environment (ONCELOG_TOPICS__AUTO_CREATE is topics.auto_create), then flags.
@@ -77,39 +60,39 @@ pub enum Command {
     /// Check whether the broker at admin.bind is ready; exit 0 if it is
     Healthcheck(Credentials),
     /// Write the lines of standard input to a topic, with or without a transaction
-    Produce(Produce),
+    Produce(produce::Produce),
     /// Print the records of a topic
-    Consume(Consume),
+    Consume(consume::Consume),
     /// List, show, create, configure and delete topics
-    Topic(Topic),
+    Topic(topic::Topic),
     /// List, show and delete consumer groups, and reset their offsets
-    Group(Group),
+    Group(group::Group),
     /// List users, set their passwords, delete them
-    User(User),
+    User(user::User),
     /// List, add and remove ACLs
-    Acl(Acls),
+    Acl(acl::Acls),
     /// Create a CA, a server certificate and a client certificate for tests, in the data directory
-    DevCerts(DevCerts),
+    DevCerts(dev_certs::DevCerts),
     /// List transactions, find those that block consumers, abort them and fence producers
-    Txn(Txn),
+    Txn(txn::Txn),
     /// Show the metrics that clients have pushed
-    ClientMetrics(ClientMetrics),
+    ClientMetrics(client_metrics::ClientMetrics),
     /// Write a consistent backup of a running broker to a new directory
-    Backup(Backup),
+    Backup(backup::Backup),
     /// Restore a backup into an empty data directory
-    Restore(Restore),
+    Restore(backup::Restore),
     /// Inject faults into a test broker: timeouts, fencing, lost responses, errors, a reset
-    Fault(Fault),
+    Fault(fault::Fault),
     /// Check that a broker's advertised addresses are reachable; exit 0 if they are
-    Doctor(Doctor),
+    Doctor(doctor::Doctor),
     /// Generate demo load with committed, aborted, hanging and fenced transactions
-    Demo(Demo),
+    Demo(demo::Demo),
     /// Check a data directory or a backup for corruption
-    Verify(Verify),
+    Verify(verify::Verify),
     /// Mend the damaged logs of a stopped broker, from a backup or by giving up what is lost
-    Repair(Repair),
+    Repair(repair::Repair),
     /// Print a shell completion script
-    Completions(Completions),
+    Completions(completions::Completions),
     /// Print the version
     #[command(hide = true)]
     Version,

@@ -80,7 +80,7 @@ pub use users::DeclaredUser;
 /// A configuration error, as one sentence that includes the fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct ConfigError(pub(crate) String);
+pub struct ConfigError(pub String);
 
 /// The configuration, with the origin of each value and the warnings for startup.
 #[derive(Debug, Clone)]

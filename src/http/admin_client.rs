@@ -29,7 +29,7 @@ use crate::http_client;
 /// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The read timeout for requests that the broker can serve without waiting.
-pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// The first bytes that a TLS server sends in response to plain HTTP.
 const TLS_ALERT: [u8; 2] = [0x15, 3];
@@ -49,21 +49,21 @@ pub enum Authorization {
     Basic(String, Secret),
 }
 
-pub(crate) struct AdminRequest<'a> {
-    pub(crate) method: &'a str,
-    pub(crate) path: &'a str,
+pub struct AdminRequest<'a> {
+    pub method: &'a str,
+    pub path: &'a str,
     /// The name for the audit log, which every change needs.
-    pub(crate) operator: Option<&'a str>,
+    pub operator: Option<&'a str>,
 }
 
-pub(crate) struct AdminResponse {
-    pub(crate) status: u16,
-    pub(crate) body: String,
+pub struct AdminResponse {
+    pub status: u16,
+    pub body: String,
 }
 
 impl AdminResponse {
     /// Returns the body if the request succeeded, and otherwise the broker's reason.
-    pub(crate) fn success(self) -> Result<String, String> {
+    pub fn success(self) -> Result<String, String> {
         let Self { status, body } = self;
         if matches!(status, 200 | 202) {
             return Ok(body);
@@ -73,12 +73,12 @@ impl AdminResponse {
     }
 }
 
-pub(crate) fn parse_body<T: DeserializeOwned>(body: &str) -> Result<T, String> {
+pub fn parse_body<T: DeserializeOwned>(body: &str) -> Result<T, String> {
     serde_json::from_str(body).map_err(|error| format!("cannot parse the broker's response: {error}"))
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AdminError {
+pub enum AdminError {
     /// No admin port responds at the address.
     #[error("{0}")]
     Unreachable(String),
@@ -89,7 +89,7 @@ pub(crate) enum AdminError {
 
 impl AdminError {
     /// Returns the message for a command that has the flag `--admin`.
-    pub(crate) fn with_advice(self) -> String {
+    pub fn with_advice(self) -> String {
         match self {
             Self::Unreachable(why) => format!("{why}; --admin HOST:PORT says where a broker's admin port is"),
             Self::Refused(why) => why,
@@ -99,7 +99,7 @@ impl AdminError {
 
 /// Sends a request without a body. `timeout` applies to each read. This function blocks on its own runtime, so it must
 /// not be called from async code.
-pub(crate) fn call_admin(
+pub fn call_admin(
     port: &AdminPort,
     request: &AdminRequest<'_>,
     timeout: Duration,

@@ -3,15 +3,15 @@
 //! While the file SWITCH exists, writes fail with a full disk for all paths that contain its text. If the text starts
 //! with `sync `, their next fsync fails instead.
 //!
-//! usage: faulty SWITCH [the broker's own flags]
+//! usage: faulty SWITCH [--data-dir DIR] [--set KEY=VALUE]...
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog::cli;
-use oncelog::config::{Config, Environment};
+use lexopt::{Arg, Parser, ValueExt};
+use oncelog::config::{Config, Environment, Flags};
 use oncelog::server::{self, Dependencies};
 use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
@@ -24,7 +24,7 @@ type Failure = Box<dyn std::error::Error>;
 fn main() -> Result<(), Failure> {
     server::register_signals()?;
     let mut words = std::env::args_os().skip(1);
-    let switch = PathBuf::from(words.next().ok_or("usage: faulty SWITCH [the broker's own flags]")?);
+    let switch = PathBuf::from(words.next().ok_or("usage: faulty SWITCH [--data-dir DIR] [--set KEY=VALUE]...")?);
     let config = load(words)?;
     let _telemetry = telemetry::init(&config)?;
     let faults = DiskFaults::default();
@@ -38,7 +38,16 @@ fn main() -> Result<(), Failure> {
 }
 
 fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {
-    let (_, flags) = cli::parse(words)?;
+    let (mut parser, mut flags) = (Parser::from_args(words), Flags::default());
+    while let Some(flag) = parser.next()? {
+        let setting = match flag {
+            Arg::Long("data-dir") => format!("data_dir={}", parser.value()?.string()?),
+            Arg::Long("set") => parser.value()?.string()?,
+            Arg::Long(_) | Arg::Short(_) | Arg::Value(_) => return Err(flag.unexpected().into()),
+        };
+        let (key, value) = setting.split_once('=').ok_or("--set needs KEY=VALUE")?;
+        flags.set.push((key.to_owned(), value.to_owned(), format!("--set {key}")));
+    }
     Ok(Config::load(&flags, &Environment::of_process())?.config)
 }
 
