@@ -24,11 +24,11 @@ const TABLES: &str = "
         stored_key BLOB NOT NULL, server_key BLOB NOT NULL, PRIMARY KEY (user, mechanism)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
 
-/// Writes the ACLs and credentials among `rows` inside the caller's transaction. Returns whether there were any.
-pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<bool, rusqlite::Error> {
+/// Writes the ACLs and credentials among `rows` inside the caller's transaction.
+pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<(), rusqlite::Error> {
     let is_secret = |key: &RowKey| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret);
     if !rows.changes().any(|(key, _)| is_secret(key) || matches!(key, RowKey::Acl(_))) {
-        return Ok(false);
+        return Ok(());
     }
     if rows.changes().any(|(key, _)| is_secret(key)) {
         make_private(disk);
@@ -51,7 +51,7 @@ pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<boo
             _ => Ok(0),
         }?;
     }
-    Ok(true)
+    Ok(())
 }
 
 /// A stored credential lets its reader guess the password offline. Some volumes have no file modes, or belong to

@@ -123,7 +123,7 @@ impl Meta {
             checkpointed: 0,
             measured: 0,
             wal: wal.clone(),
-            is_journaled: false,
+            journal: None,
             redo: None,
             checksum,
             this_boot: Arc::default(),
@@ -245,15 +245,14 @@ fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(),
     Ok(())
 }
 
-/// Writes a raised leader epoch among `rows` inside the caller's transaction. Returns whether there was one.
+/// Writes a raised leader epoch among `rows` inside the caller's transaction.
 ///
 /// It replaces the stored incarnation, so every release starts from it. It bypasses the journal, because a startup picks its
 /// incarnation before it replays that.
-pub(super) fn write_epoch(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Error> {
-    let Some(RowValue::LeaderEpoch(epoch)) = rows.get(&RowKey::LeaderEpoch) else { return Ok(false) };
+pub(super) fn write_epoch(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
+    let Some(RowValue::LeaderEpoch(epoch)) = rows.get(&RowKey::LeaderEpoch) else { return Ok(()) };
     db.execute("UPDATE boot SET incarnation = ?1", [epoch])?;
-    db.execute("UPDATE birth SET incarnation = ?1", [epoch])?;
-    Ok(true)
+    db.execute("UPDATE birth SET incarnation = ?1", [epoch]).map(drop)
 }
 
 /// A new `meta.db` next to existing records means that the real one was lost, along with their topics and producers.

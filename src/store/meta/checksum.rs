@@ -84,14 +84,18 @@ impl Checksum {
         sum_of_all(db).map(|sum| self.sum = sum)
     }
 
-    /// Runs a change that affects only these rows.
-    pub(super) fn change_rows<T>(
-        &mut self,
-        db: &Connection,
-        rows: Selection<'_>,
-        change: impl FnOnce() -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        self.track(|| sum_of(db, rows), change)
+    /// Takes these rows out of the sum, as they are stored. The caller replaces or deletes them next.
+    pub(super) fn subtract_stored(&mut self, db: &Connection, rows: Selection<'_>) -> Result<(), Error> {
+        sum_of(db, rows).map(|sum| self.sum = self.sum.wrapping_sub(sum))
+    }
+
+    pub(super) fn subtract(&mut self, table: &str, row: &[ValueRef<'_>]) {
+        self.sum = self.sum.wrapping_sub(value_of(table, row));
+    }
+
+    /// Each value must have the type of its column, because SQLite would convert it otherwise.
+    pub(super) fn add(&mut self, table: &str, row: &[ValueRef<'_>]) {
+        self.sum = self.sum.wrapping_add(value_of(table, row));
     }
 
     /// Runs a change that affects only these tables, which it may create.
@@ -103,18 +107,10 @@ impl Checksum {
     ) -> Result<T, Error> {
         let add = |sum: u64, table: &&str| match *table == SCHEMA || db.table_exists(None, *table)? {
             true => Ok(sum.wrapping_add(sum_of_table(db, table)?)),
-            false => Ok(sum),
+            false => Ok::<_, Error>(sum),
         };
-        self.track(|| tables.iter().try_fold(0, add), change)
-    }
-
-    fn track<T>(
-        &mut self,
-        sum: impl Fn() -> Result<u64, Error>,
-        change: impl FnOnce() -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        let (before, result) = (sum()?, change()?);
-        self.sum = self.sum.wrapping_sub(before).wrapping_add(sum()?);
+        let (before, result) = (tables.iter().try_fold(0, add)?, change()?);
+        self.sum = self.sum.wrapping_sub(before).wrapping_add(tables.iter().try_fold(0, add)?);
         Ok(result)
     }
 
@@ -146,32 +142,38 @@ fn sum_of_table(db: &Connection, table: &str) -> Result<u64, Error> {
     sum_of(db, Selection { table, query: &query, key: &[] })
 }
 
-/// A row's value is 2³² plus the CRC-32C of its table's name and its columns, so the sum counts the rows too.
 fn sum_of(db: &Connection, rows: Selection<'_>) -> Result<u64, Error> {
     let mut statement = db.prepare_cached(rows.query)?;
     for (index, value) in (1..=statement.parameter_count()).zip(rows.key) {
         statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(*value))?;
     }
     let columns = statement.column_count();
-    let (mut found, mut sum, mut bytes) = (statement.raw_query(), 0_u64, Vec::new());
+    let (mut found, mut sum) = (statement.raw_query(), 0_u64);
     while let Some(row) = found.next()? {
-        bytes.clear();
-        bytes.extend(rows.table.as_bytes());
-        for column in 0..columns {
-            let (tag, number, rest): (u8, u64, &[u8]) = match row.get_ref(column)? {
-                ValueRef::Null => (0, 0, &[]),
-                ValueRef::Integer(number) => (1, number.cast_unsigned(), &[]),
-                ValueRef::Text(text) => (2, text.len() as u64, text),
-                ValueRef::Blob(blob) => (3, blob.len() as u64, blob),
-                ValueRef::Real(number) => (4, number.to_bits(), &[]),
-            };
-            bytes.push(tag);
-            bytes.extend(number.to_be_bytes());
-            bytes.extend(rest);
-        }
-        sum = sum.wrapping_add(1 << 32 | u64::from(crc32c::crc32c(&bytes)));
+        let mut values = Vec::with_capacity(columns);
+        (0..columns).try_for_each(|column| row.get_ref(column).map(|value| values.push(value)))?;
+        sum = sum.wrapping_add(value_of(rows.table, &values));
     }
     Ok(sum)
+}
+
+/// A row's value is 2³² plus the CRC-32C of its table's name and its columns, so the sum counts the rows too.
+fn value_of(table: &str, row: &[ValueRef<'_>]) -> u64 {
+    let mut bytes = Vec::with_capacity(256);
+    bytes.extend_from_slice(table.as_bytes());
+    for value in row {
+        let (tag, number, rest): (u8, u64, &[u8]) = match *value {
+            ValueRef::Null => (0, 0, &[]),
+            ValueRef::Integer(number) => (1, number.cast_unsigned(), &[]),
+            ValueRef::Text(text) => (2, text.len() as u64, text),
+            ValueRef::Blob(blob) => (3, blob.len() as u64, blob),
+            ValueRef::Real(number) => (4, number.to_bits(), &[]),
+        };
+        bytes.push(tag);
+        bytes.extend_from_slice(&number.to_be_bytes());
+        bytes.extend_from_slice(rest);
+    }
+    1 << 32 | u64::from(crc32c::crc32c(&bytes))
 }
 
 /// A damaged schema makes sound statements fail in many ways. Only the system's own errors are not damage.

@@ -5,11 +5,12 @@
 
 use std::sync::Arc;
 
+use rusqlite::types::ValueRef::Integer;
 use rusqlite::{Connection, ErrorCode};
 
-use super::checksum::SCHEMA;
+use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
-use super::{Meta, redo, set_applied, sql_error};
+use super::{Meta, redo, sql_error};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
@@ -18,6 +19,23 @@ use crate::store::this_boot::ThisBoot;
 
 /// `user_version` while a journal is in use. A later migration must skip this number.
 pub(super) const VERSION: i64 = 2;
+
+#[derive(Clone, Copy)]
+pub(super) struct JournalRow {
+    id: u64,
+    /// The number of the last commit, so that replay skips the commits that `meta.db` already has.
+    applied: u64,
+}
+
+impl JournalRow {
+    pub(super) fn set_applied(self, db: &Connection, applied: u64, checksum: &mut Checksum) -> rusqlite::Result<Self> {
+        let columns = |applied: u64| [1, self.id, applied].map(|number| Integer(number.cast_signed()));
+        db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([applied.cast_signed()])?;
+        checksum.subtract("journal", &columns(self.applied));
+        checksum.add("journal", &columns(applied));
+        Ok(Self { applied, ..self })
+    }
+}
 
 /// The id of the journal in use.
 pub(super) fn id(db: &Connection) -> Result<Option<u64>, rusqlite::Error> {
@@ -52,21 +70,23 @@ impl Meta {
             Some(_) => failed(error),
         };
         let transaction = self.db.transaction().map_err(failed)?;
-        let applied = transaction.query_row("SELECT applied FROM journal", [], |row| row.get::<_, i64>(0));
-        let mut applied = applied.map_err(failed)?.cast_unsigned();
+        let row = transaction.query_row("SELECT id, applied FROM journal", [], |row| Ok([row.get(0)?, row.get(1)?]));
+        let [id, applied] = row.map_err(failed)?.map(i64::cast_unsigned);
+        let mut row = JournalRow { id, applied };
         let mut checksum = self.checksum;
         journal_groups.each_redo(|commit| match redo::number(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
-            Some(number) if number <= applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
-            Some(number) if number <= applied.saturating_add(1) => {
-                checksum.commits = checksum.commits.saturating_add(u64::from(number > applied));
-                applied = applied.max(number);
+            Some(number) if number <= row.applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
+            Some(number) if number <= row.applied.saturating_add(1) => {
+                checksum.commits = checksum.commits.saturating_add(u64::from(number > row.applied));
                 redo::execute(&transaction, commit, &mut checksum).map_err(refused)?;
-                set_applied(&transaction, applied, &mut checksum).map_err(refused)
+                row = row.set_applied(&transaction, row.applied.max(number), &mut checksum).map_err(refused)?;
+                Ok(())
             }
             Some(_) | None => Err(StoreError::Damaged(format!(
-                "meta.db ends with commit {applied} and the journal does not continue from there: meta.db-wal has lost \
-                 what was flushed, or is an older copy. Put the right one back, or restore a backup"
+                "meta.db ends with commit {} and the journal does not continue from there: meta.db-wal has lost \
+                 what was flushed, or is an older copy. Put the right one back, or restore a backup",
+                row.applied
             ))),
         })?;
         if checksum != self.checksum {
@@ -103,7 +123,7 @@ impl JournaledRows for Meta {
 
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {
         self.store_journal_id(id).map_err(|error| write_error(&*self.disk, "journal", &error))?;
-        self.is_journaled = id.is_some();
+        self.journal = id.map(|id| JournalRow { id, applied: 0 });
         self.wal.sync()
     }
 

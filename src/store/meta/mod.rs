@@ -19,11 +19,12 @@ mod schema;
 mod subscriptions;
 
 pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
-use checksum::{Checksum, SCHEMA, Selection};
+use checksum::{Checksum, SCHEMA};
 pub use copied::{STOPPED, accept_backup, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
+use journal::JournalRow;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -107,7 +108,8 @@ pub struct Meta {
     /// The last commit after which the write-ahead log was measured.
     measured: u64,
     wal: WalFile,
-    is_journaled: bool,
+    /// The stored row, while a journal is in use.
+    journal: Option<JournalRow>,
     redo: Option<Vec<u8>>,
     checksum: Checksum,
     this_boot: Arc<ThisBoot>,
@@ -139,20 +141,21 @@ impl Meta {
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
         let mut checksum = self.checksum.of_next_commit();
-        let bypasses_journal = checksum.change_tables(&self.db, &unjournaled_tables(rows), || {
-            Ok(access::write(&self.db, &*self.disk, rows)?
-                | quotas::write(&self.db, rows)?
-                | subscriptions::write(&self.db, rows)?
-                | boot::write_epoch(&self.db, rows)?)
-        })?;
-        redo::execute(&self.db, &commit, &mut checksum)?;
-        if self.is_journaled {
-            set_applied(&self.db, number, &mut checksum)?;
+        let unjournaled = unjournaled_tables(rows);
+        if !unjournaled.is_empty() {
+            checksum.change_tables(&self.db, &unjournaled, || {
+                access::write(&self.db, &*self.disk, rows)?;
+                quotas::write(&self.db, rows)?;
+                subscriptions::write(&self.db, rows)?;
+                boot::write_epoch(&self.db, rows)
+            })?;
         }
+        redo::execute(&self.db, &commit, &mut checksum)?;
+        let journal = self.journal.map(|row| row.set_applied(&self.db, number, &mut checksum)).transpose()?;
         checksum.store(&self.db)?;
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
-        self.checksum = checksum;
-        self.redo = (self.is_journaled && !bypasses_journal).then_some(commit);
+        (self.checksum, self.journal) = (checksum, journal);
+        self.redo = (journal.is_some() && unjournaled.is_empty()).then_some(commit);
         Ok(())
     }
 }
@@ -225,13 +228,6 @@ impl CoordinatorStore for Meta {
         copied::write_stop_file(incarnation, &*disk);
         Ok(())
     }
-}
-
-/// Stores the number of the last commit, so that journal replay skips the commits that `meta.db` already has.
-fn set_applied(db: &Connection, commit: u64, checksum: &mut Checksum) -> Result<(), rusqlite::Error> {
-    checksum.change_rows(db, Selection { table: "journal", query: "SELECT * FROM journal", key: &[] }, || {
-        db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([commit.cast_signed()]).map(drop)
-    })
 }
 
 /// Returns the tables of those rows that `redo.rs` does not write. The first row of such a table may create it.

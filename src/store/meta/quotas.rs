@@ -12,14 +12,11 @@ const TABLE: &str = "
         producer_byte_rate INTEGER, consumer_byte_rate INTEGER,
         PRIMARY KEY (user_kind, user, client_kind, client_id)) WITHOUT ROWID";
 
-/// Writes the quotas among `rows` inside the caller's transaction. Returns whether there were any.
-pub(super) fn write(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Error> {
-    let mut has_any = false;
+/// Writes the quotas among `rows` inside the caller's transaction.
+pub(super) fn write(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
     for change in rows.changes() {
         let (RowKey::Quota(entity), value) = change else { continue };
-        if !std::mem::replace(&mut has_any, true) {
-            db.execute_batch(TABLE)?;
-        }
+        db.execute_batch(TABLE)?;
         let ((user_kind, user), (client_kind, client_id)) = (columns(&entity.user), columns(&entity.client_id));
         if let Some(RowValue::Quota(Rates { produce, fetch })) = value {
             let mut put = db.prepare_cached("INSERT OR REPLACE INTO quota VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?;
@@ -29,7 +26,7 @@ pub(super) fn write(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Erro
             db.prepare_cached(sql)?.execute(params![user_kind, user, client_kind, client_id])?;
         }
     }
-    Ok(has_any)
+    Ok(())
 }
 
 fn columns(name: &Name) -> (u8, &str) {

@@ -109,8 +109,8 @@ pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -
     let mut from = Reader::versioned(commit, VERSION).ok_or(Error::InvalidQuery)?;
     from.u64();
     let mut values = Vec::new();
-    while let Some(statement) = from.u8() {
-        let ((table, query), sql) = SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?;
+    while let Some(number) = from.u8() {
+        let ((table, query), sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
         let mut statement = db.prepare_cached(sql)?;
         values.clear();
         for index in 1..=statement.parameter_count() {
@@ -118,7 +118,13 @@ pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -
             statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value))?;
             values.push(value);
         }
-        checksum.change_rows(db, Selection { table, query, key: &values }, || statement.raw_execute())?;
+        checksum.subtract_stored(db, Selection { table, query, key: &values })?;
+        statement.raw_execute()?;
+        if number == Statement::Marks as u8 {
+            checksum.add(table, &[&[Integer(1)], values.as_slice()].concat());
+        } else if sql.starts_with("INSERT") {
+            checksum.add(table, &values);
+        }
     }
     Ok(())
 }

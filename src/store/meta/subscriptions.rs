@@ -16,12 +16,10 @@ const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS client_metrics (name TEXT, key TEXT, value TEXT NOT NULL,
         PRIMARY KEY (name, key)) WITHOUT ROWID";
 
-/// Writes the subscriptions among `rows` inside the caller's transaction. Returns whether there were any.
-pub(super) fn write(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Error> {
-    let mut has_any = false;
+/// Writes the subscriptions among `rows` inside the caller's transaction.
+pub(super) fn write(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
     for change in rows.changes() {
         let (RowKey::Subscription(name), row) = change else { continue };
-        has_any = true;
         db.execute_batch(TABLE)?;
         db.execute("DELETE FROM client_metrics WHERE name = ?1", [name])?;
         let Some(RowValue::Subscription(subscription)) = row else { continue };
@@ -29,7 +27,7 @@ pub(super) fn write(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Erro
             db.execute("INSERT INTO client_metrics VALUES (?1, ?2, ?3)", [name, key, value])?;
         }
     }
-    Ok(has_any)
+    Ok(())
 }
 
 impl Meta {
