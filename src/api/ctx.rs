@@ -81,7 +81,9 @@ impl Call {
 
     /// Identifies the client, so that operators can see which one uses a transactional id.
     pub(super) fn client(&self) -> Option<Arc<TxnClient>> {
-        Some(Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string())))
+        let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
+        let first = self.peer.state.txn_client.get_or_init(new);
+        Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
     }
 
     /// Decodes the body, which has passed the guard.

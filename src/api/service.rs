@@ -4,6 +4,7 @@ use super::presence::Presence;
 use super::throttle::Mute;
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
+use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::log_reads::Transfer;
 use crate::runtime::share_groups::SessionsGuard;
 use crate::wire::Api;
@@ -48,6 +49,8 @@ pub struct ConnectionState {
     pub presence: Presence,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
+    /// The client as its first transactional request named it. Later requests rarely use another client id.
+    pub txn_client: OnceLock<Arc<TxnClient>>,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
 }

@@ -75,10 +75,11 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     let permits = Arc::new(Semaphore::new(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1)));
     let mut is_last_unacked = false;
     peer.state.presence.set_aborts_before(net.service.abort_count());
+    let mut stopping = std::pin::pin!(stopped(&mut shutdown));
     let reason = loop {
         let next = tokio::select! {
             biased;
-            () = stopped(&mut shutdown) => return CloseReason::Stopping,
+            () = &mut stopping => return CloseReason::Stopping,
             next = next_frame(&mut reader, peer, net, &permits) => next,
         };
         let served = async {
@@ -109,7 +110,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     if is_last_unacked && matches!(reason, CloseReason::ClientClosed) {
         // A producer with acks=0 has left, and its last requests may take any time to be stored.
         tokio::select! {
-            () = stopped(&mut shutdown) => return CloseReason::Stopping,
+            () = &mut stopping => return CloseReason::Stopping,
             _all_done = permits.acquire_many(net.limits.max_ahead.max(1)) => {}
         }
     }

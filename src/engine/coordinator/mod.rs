@@ -274,6 +274,9 @@ impl CoordinatorState {
     }
 
     fn set_deadline(&mut self, timer: Timer, at: Option<i64>) {
+        if self.timer_deadline(&timer) == at {
+            return;
+        }
         if let Some(before) = self.deadline_of.remove(&timer) {
             self.deadlines.remove(&(before, timer.clone()));
         }
@@ -283,7 +286,6 @@ impl CoordinatorState {
         }
     }
 
-    /// Lets tests inspect a timer.
     pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
         self.deadline_of.get(timer).copied()
     }

@@ -317,7 +317,9 @@ impl CoordinatorState {
                 Outcome::Abort => self.drop_pending(key),
             }
         }
-        self.rows.unstage(id);
+        if !ended.was.staged.is_empty() {
+            self.rows.unstage(id);
+        }
         self.put_txn(id, ended.next);
         let due = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
         let parts: BTreeMap<PartitionId, PendingMarker> = (ended.was.parts.iter())

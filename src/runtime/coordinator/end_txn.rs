@@ -172,18 +172,15 @@ impl Coordinator {
         now: Now,
         turn: &mut CoordinatorTurn,
     ) {
-        let fences = request.resolution.cause != EndCause::Client;
+        let Resolution { outcome, cause, .. } = request.resolution;
+        let fences = cause != EndCause::Client;
         if let Some(ending) = self.endings.get_mut(id).filter(|ending| ending.number == number) {
             let differs = |earlier: &EndRequest| {
-                earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != request.resolution.outcome
+                earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != outcome
             };
             if fences {
                 self.state.pause_timeout(id);
-                self.events.emit(&Event::EndRequested {
-                    number,
-                    outcome: request.resolution.outcome,
-                    cause: request.resolution.cause,
-                });
+                self.events.emit(&Event::EndRequested { number, outcome, cause });
             }
             if !fences && ending.requests.iter().any(differs) {
                 refuse(turn, &request, Refusal::ConcurrentTransactions);
@@ -204,11 +201,7 @@ impl Coordinator {
         if fences {
             self.state.pause_timeout(id);
         }
-        self.events.emit(&Event::EndRequested {
-            number,
-            outcome: request.resolution.outcome,
-            cause: request.resolution.cause,
-        });
+        self.events.emit(&Event::EndRequested { number, outcome, cause });
         self.rounds = self.rounds.saturating_add(1);
         let round = self.rounds;
         let skips_seals = is_in(Bug::DecisionAtReceipt);
