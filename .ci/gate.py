@@ -1,6 +1,6 @@
 """Runs the project's checks, side by side where they mostly wait, and prints the time of each.
 
-usage: .ci/run quick      format, lints, and unit and integration tests
+usage: .ci/run quick      format, lints, and unit and integration tests but for the longest
        .ci/run            what a change must pass before it lands
        .ci/run full       that and the long suites, before a release
        .ci/run STEP...    only these steps, and what they need
@@ -76,6 +76,9 @@ FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
 # On other systems than Debian, their counterparts must be installed already.
 PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat"
 TOOLS = ("tools",)
+CONSOLE = ("build", "console-units")
+# These tests repeat kills, damage or transactions many times, and take as long as all others together.
+NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip exhausted::"
 
 # Earlier steps start first, so the long ones stand before the short ones of their tier.
 STEPS = [
@@ -89,7 +92,7 @@ STEPS = [
     Step("console-units", LANDING, 0.5, "tests/console/run types lint unit", TOOLS),
     Step("dockerfile", LANDING, 0.5, "conformance/run docker check", TOOLS),
     Step("dependencies", LANDING, 0.5, f".ci/tool cargo-deny {DENY}", ()),
-    Step("broker-tests", QUICK, 1.5, f"cargo test {BROKER}", part_of="tests"),
+    Step("short-tests", QUICK, CORES, f"cargo test {BROKER} -- --test-threads {CORES + 1} {NOT_LONG}", part_of="tests"),
     Step("tests", LANDING, 1.5, readme_test(), ("sim-build",)),
     Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short"),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
@@ -104,7 +107,7 @@ STEPS = [
     Step("packages", LANDING, 1, f'packaging/check "{TARGET}/debug/oncelog"'),
     Step("chart", LANDING, 1, f"{SUITE} chart"),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
-    Step("console", LANDING, ALONE, "tests/console/run browser", ("build", "console-units")),
+    Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
     Step("release", FULL, CORES, "cargo build --locked --release", TOOLS),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
@@ -114,6 +117,7 @@ STEPS = [
     Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep', ("sim-build",)),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
+    Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),
     Step("oldest-rust", FULL, CORES, ".ci/tool oldest-rust cargo check --locked", TOOLS),
 ]
 BY_NAME = {step.name: step for step in STEPS}
