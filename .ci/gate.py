@@ -68,6 +68,7 @@ QUICK, LANDING, FULL = Tier
 BROKER = "--locked --workspace --exclude oncelog-sim"
 # The simulator compiles the broker's sources but not their unit tests, so --all-targets cannot be used with it.
 SIMULATOR = "--locked --workspace --bin oncelog-sim --test sim"
+ONE_TEST = "--locked --workspace --test"
 # A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
 BUILT = f'ONCELOG_BINARY="{TARGET}/debug/oncelog"'
 SUITE = f"{BUILT} conformance/run"
@@ -100,7 +101,7 @@ STEPS = [
     Step("version-2-clients", LANDING, 0.5, f"ONCELOG_TRANSACTIONS__VERSION=2 {SUITE} clients --debug franz-go"),
     Step("kill9", LANDING, 1, f"{SUITE} kill9 --debug --rounds 20 --seconds-a-round 1.5"),
     Step("stops", LANDING, 1, f"{SUITE} stops --rounds 20 --megabytes 100"),
-    Step("memory", LANDING, 1.5, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
+    Step("memory", LANDING, 1.25, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
     Step("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
     Step("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
     Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug"),
@@ -115,6 +116,7 @@ STEPS = [
     Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),
     Step("fuzz", FULL, CORES, "tests/fuzz/run"),
     Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep', ("sim-build",)),
+    Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ONE_TEST} sim write_points", ("sim-build",)),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
     Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),

@@ -6,13 +6,10 @@ use std::fmt::Write;
 use clap_complete::Shell;
 
 use super::completions::Completions;
-use super::group::Group;
-use super::group::GroupCommand;
+use super::group::{Group, GroupCommand};
 use super::repair::Repair;
-use super::reset::ResetPosition;
-use super::reset::TopicArg;
-use super::txn::Txn;
-use super::txn::TxnCommand;
+use super::reset::{ResetPosition, TopicArg};
+use super::txn::{Txn, TxnCommand};
 use super::*;
 use crate::config::HostPort;
 

@@ -20,7 +20,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use crate::engine::Outcome;
-use crate::known_bugs::{Bug, put_in};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
@@ -68,15 +67,6 @@ struct Played {
 /// The search stops after this many findings.
 const FINDINGS_MAX: usize = 10;
 
-/// How much is tried.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Breadth {
-    /// Every change of every history, a sample of startups in the riskiest histories, and one commit without a journal.
-    Test,
-    /// Also the startups of all histories in both settings.
-    All,
-}
-
 /// A history, its journal size, its flush order, and the interval in changes between the crashes whose recovery is also
 /// tested change by change.
 type ScenarioSpec = (Scenario, u64, Order, Option<usize>);
@@ -94,27 +84,14 @@ const TESTED: [ScenarioSpec; 7] = [
     (Scenario::NewOwner, JOURNAL, Order::Logs, None),
 ];
 
-impl Breadth {
-    fn wanted(self) -> Vec<ScenarioSpec> {
-        let all = TESTED.iter().filter(|(_, bytes, ..)| *bytes == JOURNAL).flat_map(|(scenario, ..)| {
-            let both = |bytes| [Order::Rows, Order::Logs].map(|order| (*scenario, bytes, order, Some(17)));
-            [JOURNAL, 0].into_iter().flat_map(both)
-        });
-        match self {
-            Self::Test => TESTED.into(),
-            Self::All => all.collect(),
-        }
-    }
-}
-
-/// Tries every point, optionally with a known bug enabled.
+/// Tries one point in `every`, after the first `skip`.
 #[must_use]
-pub fn run(breadth: Breadth, threads: usize, bug: Option<Bug>) -> Report {
+pub fn run(every: usize, skip: usize, threads: usize) -> Report {
     let mut report = Report::default();
     let mut points = Vec::new();
     play::name_thread(0);
     let used = used_disk();
-    for (scenario, journal_bytes, order, apart) in breadth.wanted() {
+    for (scenario, journal_bytes, order, apart) in TESTED {
         let disk = if scenario == Scenario::Birth { MemDisk::default() } else { used.clone() };
         let stage = Arc::new(Stage { scenario, how: how(journal_bytes), order, disk });
         let changes = stage.play((None, None), false).map(|played| played.changes);
@@ -125,14 +102,12 @@ pub fn run(breadth: Breadth, threads: usize, bug: Option<Bug>) -> Report {
         report.changes.push((format!("{scenario:?}, journal {journal_bytes}, {order:?}"), changes.len()));
         points.extend(points_of(&stage, apart, &changes));
     }
+    let points: Vec<Point> = points.into_iter().skip(skip).step_by(every).collect();
     let (next, shared) = (AtomicUsize::new(0), Mutex::new(report));
     std::thread::scope(|scope| {
         for number in 1..=threads.max(1) {
             let (next, shared, points) = (&next, &shared, &points);
-            scope.spawn(move || {
-                put_in(bug);
-                work(number, next, points, shared);
-            });
+            scope.spawn(move || work(number, next, points, shared));
         }
     });
     shared.into_inner()

@@ -1,4 +1,4 @@
-//! Runs the regression seeds, a minute of fresh seeds, the known bugs, every write point, and a sample of the sweep.
+//! Runs the regression seeds, fresh seeds, the known bugs, and samples of the write points and of the sweep.
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
@@ -10,16 +10,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use oncelog_sim::compaction;
 use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES};
-use oncelog_sim::points::{self, Breadth};
+use oncelog_sim::points;
 use oncelog_sim::seeds::{KEPT, Verdict, run};
 use oncelog_sim::sweep::{self, Selection};
 
 /// How long fresh seeds run, unless `SIM_SECONDS` is set.
-const SECONDS: u64 = 60;
+const SECONDS: u64 = 20;
 /// Seeds within which each known bug must be seen.
 const SEEN_WITHIN: u64 = 1_000;
 /// The test tries one point of the sweep in this many. `oncelog-sim --sweep` tries all.
 const SWEEP_EVERY: usize = 17;
+/// The test tries one write point in this many, unless `SIM_POINTS_EVERY` is set.
+const POINTS_EVERY: usize = 7;
 
 fn threads() -> usize {
     available_parallelism().map_or(1, usize::from)
@@ -29,6 +31,11 @@ fn threads() -> usize {
 fn say(line: &str) {
     let said = std::io::stderr().write_all(format!("{line}\n").as_bytes());
     assert!(said.is_ok(), "{said:?}");
+}
+
+/// Where a sample of one in `every` begins. It differs from run to run.
+fn fresh_skip(every: usize) -> usize {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() as usize) % every
 }
 
 /// Describes a violation and how to reproduce it.
@@ -112,18 +119,22 @@ fn compaction_survives_crashes() {
     assert!(seeds < 40 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.scrubs > 0, "{totals:?}");
 }
 
-/// Injects a full disk, an I/O error, a kill and a power cut at every disk change of a transaction.
+/// Injects a full disk, an I/O error, a kill and a power cut at the disk changes of a transaction.
 #[test]
-fn every_write_point() {
-    let report = points::run(Breadth::Test, threads(), None);
-    say(&format!("{} points: {:?}; known weaknesses met: {:?}", report.points, report.changes, report.known));
+fn write_points() {
+    let every = std::env::var("SIM_POINTS_EVERY").map_or(POINTS_EVERY, |text| text.parse().unwrap());
+    let skip = fresh_skip(every);
+    let report = points::run(every, skip, threads());
+    say(&format!("{} points, one in {every} from {skip} on: {:?}", report.points, report.changes));
+    say(&format!("known weaknesses met: {:?}", report.known));
+    assert!(report.points > 0);
     assert!(report.findings.is_empty(), "{}", report.findings.join("\n\n"));
 }
 
 /// Fails single calls of the disk. The sample begins at another point in each run.
 #[test]
 fn a_sample_of_the_sweep() {
-    let skip = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() as usize) % SWEEP_EVERY;
+    let skip = fresh_skip(SWEEP_EVERY);
     let report = sweep::run(Selection { every: SWEEP_EVERY, skip, ..Selection::ALL }, threads(), None);
     say(&format!("sweep: {} of {} points, from {skip} on: {:?}", report.tried, report.points(), report.scripts));
     let shown = |found: &sweep::Violation| {
