@@ -5,6 +5,7 @@ use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
+use self::Leaves::{Nothing, OnlyRow, Row};
 use super::body;
 use super::checksum::{Checksum, Selection};
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
@@ -58,31 +59,41 @@ const SHARE: Changed = ("share", "SELECT * FROM share WHERE grp = ?1 AND part = 
 const GRP_CONFIG: Changed = ("grp_config", "SELECT * FROM grp_config WHERE grp = ?1");
 const PENDING_OF_TXN: Changed = ("pending", "SELECT * FROM pending WHERE txn = ?1");
 
-const SQL: [(Changed, &str); 24] = [
-    (MARK, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
-    (PENDING_OF_TXN, "DELETE FROM pending WHERE txn = ?1"),
-    (TOPIC, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
-    (TOPIC, "DELETE FROM topic WHERE id = ?1"),
-    (PART, "INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"),
-    (PART, "DELETE FROM part WHERE part = ?1"),
-    (GRP, "INSERT OR REPLACE INTO grp VALUES (?1, ?2)"),
-    (GRP, "DELETE FROM grp WHERE id = ?1"),
-    (OFFSET, "INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)"),
-    (OFFSET, "DELETE FROM offset WHERE grp = ?1 AND part = ?2"),
-    (TXN, "INSERT OR REPLACE INTO txn VALUES (?1, ?2)"),
-    (TXN, "DELETE FROM txn WHERE id = ?1"),
-    (CLIENT, "INSERT OR REPLACE INTO client VALUES (?1, ?2)"),
-    (CLIENT, "DELETE FROM client WHERE txn = ?1"),
-    (PENDING, "INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)"),
-    (PENDING, "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3"),
-    (OWED, "INSERT OR REPLACE INTO owed VALUES (?1, ?2)"),
-    (OWED, "DELETE FROM owed WHERE seq = ?1"),
-    (MEMBER, "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)"),
-    (MEMBER, "DELETE FROM member WHERE grp = ?1 AND id = ?2"),
-    (SHARE, "INSERT OR REPLACE INTO share VALUES (?1, ?2, ?3)"),
-    (SHARE, "DELETE FROM share WHERE grp = ?1 AND part = ?2"),
-    (GRP_CONFIG, "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)"),
-    (GRP_CONFIG, "DELETE FROM grp_config WHERE grp = ?1"),
+/// The row that a statement leaves in its table.
+#[derive(Clone, Copy)]
+enum Leaves {
+    /// Its parameters.
+    Row,
+    /// Its parameters after the key of the table's only row.
+    OnlyRow,
+    Nothing,
+}
+
+const SQL: [(Changed, Leaves, &str); 24] = [
+    (MARK, OnlyRow, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
+    (PENDING_OF_TXN, Nothing, "DELETE FROM pending WHERE txn = ?1"),
+    (TOPIC, Row, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
+    (TOPIC, Nothing, "DELETE FROM topic WHERE id = ?1"),
+    (PART, Row, "INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"),
+    (PART, Nothing, "DELETE FROM part WHERE part = ?1"),
+    (GRP, Row, "INSERT OR REPLACE INTO grp VALUES (?1, ?2)"),
+    (GRP, Nothing, "DELETE FROM grp WHERE id = ?1"),
+    (OFFSET, Row, "INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)"),
+    (OFFSET, Nothing, "DELETE FROM offset WHERE grp = ?1 AND part = ?2"),
+    (TXN, Row, "INSERT OR REPLACE INTO txn VALUES (?1, ?2)"),
+    (TXN, Nothing, "DELETE FROM txn WHERE id = ?1"),
+    (CLIENT, Row, "INSERT OR REPLACE INTO client VALUES (?1, ?2)"),
+    (CLIENT, Nothing, "DELETE FROM client WHERE txn = ?1"),
+    (PENDING, Row, "INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)"),
+    (PENDING, Nothing, "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3"),
+    (OWED, Row, "INSERT OR REPLACE INTO owed VALUES (?1, ?2)"),
+    (OWED, Nothing, "DELETE FROM owed WHERE seq = ?1"),
+    (MEMBER, Row, "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)"),
+    (MEMBER, Nothing, "DELETE FROM member WHERE grp = ?1 AND id = ?2"),
+    (SHARE, Row, "INSERT OR REPLACE INTO share VALUES (?1, ?2, ?3)"),
+    (SHARE, Nothing, "DELETE FROM share WHERE grp = ?1 AND part = ?2"),
+    (GRP_CONFIG, Row, "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)"),
+    (GRP_CONFIG, Nothing, "DELETE FROM grp_config WHERE grp = ?1"),
 ];
 
 /// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
@@ -110,7 +121,7 @@ pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -
     from.u64();
     let mut values = Vec::new();
     while let Some(number) = from.u8() {
-        let ((table, query), sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
+        let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
         let mut statement = db.prepare_cached(sql)?;
         values.clear();
         for index in 1..=statement.parameter_count() {
@@ -119,11 +130,11 @@ pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -
             values.push(value);
         }
         checksum.subtract_stored(db, Selection { table, query, key: &values })?;
-        statement.raw_execute()?;
-        if number == Statement::Marks as u8 {
-            checksum.add(table, &[&[Integer(1)], values.as_slice()].concat());
-        } else if sql.starts_with("INSERT") {
-            checksum.add(table, &values);
+        let changed = statement.raw_execute()?;
+        match leaves {
+            Row => checksum.add(table, &values),
+            OnlyRow if changed > 0 => checksum.add(table, &[&[Integer(1)], values.as_slice()].concat()),
+            OnlyRow | Nothing => {}
         }
     }
     Ok(())
