@@ -30,7 +30,7 @@ fn main() -> io::Result<()> {
         Err(_) => None,
     };
     let version = version.unwrap_or_else(|| "unknown".to_owned());
-    println!("cargo::rustc-env=ONCELOG_RUSTC={version}");
+    println!("cargo::rustc-env=BUILT_WITH_RUSTC={version}");
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-changed=console");
     println!("cargo::rerun-if-env-changed=ONCELOG_REVISION");

@@ -110,7 +110,7 @@ STEPS = [
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
     Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
-    Step("release", FULL, CORES, "cargo build --locked --release", TOOLS),
+    Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
     Step("static", FULL, CORES, "packaging/check", TOOLS),
     Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),

@@ -541,6 +541,14 @@ fn the_chart_and_the_image_have_the_programs_version() {
 }
 
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
+/// `cargo run` passes these variables on to the broker, which refuses to start with an unknown `ONCELOG_` variable.
+#[test]
+fn the_build_sets_no_variable_that_looks_like_a_setting() {
+    let script = read_to_string("build.rs").unwrap();
+    assert!(script.contains("rustc-env=") && !script.contains("rustc-env=ONCELOG_"));
+    assert!(!read_to_string(".cargo/config.toml").unwrap().contains("ONCELOG_"));
+}
+
 #[test]
 fn the_list_of_failing_client_tests_does_not_grow() {
     const LISTED: usize = 4;

@@ -283,7 +283,7 @@ fn listeners(config: &Config) -> BTreeSet<ListenerName> {
 fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
     let version = env!("CARGO_PKG_VERSION");
     let revision = option_env!("ONCELOG_REVISION").unwrap_or("unknown");
-    let rustc = env!("ONCELOG_RUSTC");
+    let rustc = env!("BUILT_WITH_RUSTC");
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
     registrar.info("build_info", "Version, revision and compiler of the broker", &labels)?;
     let labels = [("durability", config.durability.as_str()), ("marker_sync", config.marker_sync.as_str())];

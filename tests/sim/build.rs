@@ -2,5 +2,5 @@
 
 fn main() {
     println!("cargo::rustc-cfg=simulator");
-    println!("cargo::rustc-env=ONCELOG_RUSTC=any");
+    println!("cargo::rustc-env=BUILT_WITH_RUSTC=any");
 }

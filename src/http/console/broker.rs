@@ -48,7 +48,7 @@ impl Console {
         self.reply(json!({
             "version": env!("CARGO_PKG_VERSION"),
             "revision": option_env!("ONCELOG_REVISION").unwrap_or("unknown"),
-            "rustc": env!("ONCELOG_RUSTC"),
+            "rustc": env!("BUILT_WITH_RUSTC"),
             "cluster_id": identity.cluster_id,
             "node_id": identity.node_id,
             "started_unix_ms": self.ops.started_wall_ms,
