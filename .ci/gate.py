@@ -28,8 +28,8 @@ LOGS = TARGET / "ci"
 CORES = len(os.sched_getaffinity(0))
 # Steps start while their loads add up to no more than this. It is above the number of cores, because every step waits.
 ALONE = CORES + 0.75
-# A step that hangs must end early enough for the others to report.
-LIMIT_MINUTES = 25
+# A step that hangs must end early enough for the others to report. The long suites get more time.
+LIMIT_MINUTES, FULL_LIMIT_MINUTES = 25, 60
 # How long a step may take to stop its brokers and unmount its volumes.
 GRACE_SECONDS = 30
 PASSED_LINES = 12
@@ -169,7 +169,8 @@ class Run:
     def outcome(self) -> str | None:
         """Returns how the step has ended, or None while it runs."""
         code = self.process.poll()
-        if code is None and self.seconds() < LIMIT_MINUTES * 60:
+        minutes = FULL_LIMIT_MINUTES if self.step.tier == FULL else LIMIT_MINUTES
+        if code is None and self.seconds() < minutes * 60:
             return None
         self.stop()
         return "passed" if code == 0 else "TIMED OUT" if code is None else "FAILED"
