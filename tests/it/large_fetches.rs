@@ -238,7 +238,15 @@ fn flip(broker: &TestBroker, at: usize) {
 fn bytes_before_error(broker: &TestBroker, size: usize) -> usize {
     let (mut client, mut bytes) = (broker.connect(), 0);
     loop {
-        let next = fetch(&mut client, i64::try_from(bytes / size).unwrap(), ALL);
+        let offset = i64::try_from(bytes / size).unwrap();
+        // If the kernel drops a damaged page from its cache during a response, that ends with its connection.
+        let next = client.try_call(12, &request(offset, ALL)).map_or_else(
+            |_closed| {
+                client = broker.connect();
+                fetch(&mut client, offset, ALL)
+            },
+            |response| Fetched::of(&response),
+        );
         if next.code == STORAGE_ERROR {
             return bytes;
         }
