@@ -14,7 +14,7 @@ const visitor = new Tab(await profile.newPage());
 await Promise.all([visitor.page.waitForResponse(/\/live/), visitor.open('topics/idle?follow=on', on)]);
 await visitor.page.close();
 
-scene('10 million records: the first page takes less than 200 ms and at most 100 KB', async (tab, report) => {
+scene('10 million records: the first page takes at most 100 KB', async (tab, report) => {
   await clients.create('large');
   const filling = start('sh', ['-c', `seq 9999000 | kcat -P -b ${broker.bootstrap} -t large -p 0 -X linger.ms=50 -X queue.buffering.max.messages=500000`]);
   filling.stderr.pipe(process.stderr);
@@ -37,7 +37,7 @@ scene('10 million records: the first page takes less than 200 ms and at most 100
   report(`from the middle of them: ${await within(200, async () => { await tab.open('access'); return timeToRows(tab, 'topics/large?from=offset:5000000', 'tr.record', 200); })}`);
 });
 
-scene('500 topics appear in less than a second and are filtered at once; a longer list says where it ends', async (tab, report) => {
+scene('500 topics appear and are filtered; a longer list says where it ends', async (tab, report) => {
   await clients.create(times(500, (n) => `many-${n % 10 === 0 ? 'billing' : 'other'}-${n}`));
   const rows = 'a[title^="many-"]';
   report(`500 topics shown: ${await within(1000, async () => { await tab.open('access'); return timeToRows(tab, 'topics', rows, 500); })}`);

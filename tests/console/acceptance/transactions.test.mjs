@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { textOf } from '../stage/clients.mjs';
 import { Broker, clients, scene, within } from '../stage/stage.mjs';
 
-scene('two clicks lead to the owner; Abort frees a waiting consumer within 100 ms and fences the application', async (tab, report) => {
+scene('two clicks lead to the owner; Abort frees a waiting consumer and fences the application', async (tab, report) => {
   const { page } = tab;
   await clients.send('orders', ['before']);
   const consumer = await clients.join('shipping', 'orders');

@@ -112,8 +112,9 @@ export function scene(name, body, options = {}) {
   });
 }
 
-/** Other work on the machine only ever adds time, so a measurement above its limit is repeated. Every one is reported. @param {number} limit_ms @param {(round: number) => Promise<number>} measure */
+/** Reports a time. Only `run --benchmark` holds it to the limit. Other work on the machine only ever adds time, so it repeats a measurement above the limit. @param {number} limit_ms @param {(round: number) => Promise<number>} measure */
 export async function within(limit_ms, measure) {
+  if (!process.env.CONSOLE_BENCHMARK) return `${Math.round(await measure(0))} ms`;
   const took = [];
   do took.push(await measure(took.length)); while (took.length < 20 && Math.min(...took) >= limit_ms);
   const figures = `${took.map(Math.round).join(', then ')} ms (limit ${limit_ms})`;
