@@ -236,19 +236,15 @@ fn flip(broker: &TestBroker, at: usize) {
 
 /// Reads until the first error, and returns the length of the records before it.
 fn bytes_before_error(broker: &TestBroker, size: usize) -> usize {
+    try_bytes_before_error(broker, size).expect("an open connection")
+}
+
+fn try_bytes_before_error(broker: &TestBroker, size: usize) -> std::io::Result<usize> {
     let (mut client, mut bytes) = (broker.connect(), 0);
     loop {
-        let offset = i64::try_from(bytes / size).unwrap();
-        // If the kernel drops a damaged page from its cache during a response, that ends with its connection.
-        let next = client.try_call(12, &request(offset, ALL)).map_or_else(
-            |_closed| {
-                client = broker.connect();
-                fetch(&mut client, offset, ALL)
-            },
-            |response| Fetched::of(&response),
-        );
+        let next = Fetched::of(&client.try_call(12, &request(i64::try_from(bytes / size).unwrap(), ALL))?);
         if next.code == STORAGE_ERROR {
-            return bytes;
+            return Ok(bytes);
         }
         assert!(next.code == 0 && !next.records.is_empty(), "no error after {bytes} bytes");
         bytes += next.records.len();
@@ -257,6 +253,7 @@ fn bytes_before_error(broker: &TestBroker, size: usize) -> usize {
 
 #[test]
 fn a_batch_is_verified_when_it_comes_from_the_device_or_is_first_served() {
+    let mut closed = 0;
     // These bytes are in the base offset, the leader epoch and the record.
     for (byte, restarts) in [(7, false), (15, false), (200_000, false), (200_000, true)] {
         let mut broker = TestBroker::start();
@@ -270,9 +267,12 @@ fn a_batch_is_verified_when_it_comes_from_the_device_or_is_first_served() {
         }
         // The second consumer finds the damaged page in the cache.
         for _ in 0..2 {
-            assert_eq!(bytes_before_error(&broker, size), 3 * size, "byte {byte}");
+            let bytes = try_bytes_before_error(&broker, size).inspect_err(|_| closed += 1);
+            assert_eq!(bytes.unwrap_or_else(|_| bytes_before_error(&broker, size)), 3 * size, "byte {byte}");
         }
     }
+    // A response ends with its connection if the kernel drops the damaged page meanwhile, which is rare.
+    assert!(closed <= 1, "{closed} connections were closed");
 }
 
 #[test]
