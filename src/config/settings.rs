@@ -189,7 +189,7 @@ settings! {
             "interval between checks for logs to compact";
         compaction_bytes_per_second: u64 = 0, bytes(0, i64::MAX), "how fast compaction may read; 0 for no limit";
         compaction_busy_percent: u32 = 15, count("", 1, 100),
-            "share of the time that compaction may work while transactions are open";
+            "share of the time that compaction may work while transactions are being committed, unless it falls behind";
     }
 
     create_topics: Vec<DeclaredTopic> = "", Accepts::Topics, "topics that are created or updated at every startup";

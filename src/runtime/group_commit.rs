@@ -7,7 +7,7 @@
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -68,6 +68,7 @@ pub struct GroupCommit {
     writer: Condvar,
     settler: Condvar,
     transactions: AtomicUsize,
+    decided_mono_ms: AtomicI64,
 }
 
 struct State {
@@ -157,6 +158,7 @@ impl GroupCommit {
             writer: Condvar::new(),
             settler: Condvar::new(),
             transactions: AtomicUsize::new(0),
+            decided_mono_ms: AtomicI64::new(i64::MIN),
         }
     }
 
@@ -287,12 +289,21 @@ impl GroupCommit {
     }
 
     /// How many transactions were under way after the coordinator's last turn.
-    pub(super) fn transactions(&self) -> usize {
+    fn transactions(&self) -> usize {
         self.transactions.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_transactions(&self, count: usize) {
         self.transactions.store(count, Ordering::Relaxed);
+    }
+
+    /// When the coordinator last sent the markers of a commit or an abort.
+    pub(super) fn decided_mono_ms(&self) -> i64 {
+        self.decided_mono_ms.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_decided(&self, mono_ms: i64) {
+        self.decided_mono_ms.store(mono_ms, Ordering::Relaxed);
     }
 }
 

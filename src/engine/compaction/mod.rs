@@ -21,6 +21,10 @@ const MAX_DELETE_RETENTION_MS: i64 = 200 * 365 * 86_400_000;
 /// Retention deletes a segment by its newest record. Merging delays that by at most `retention.ms` divided by this.
 const MERGE_DELAY_DIVISOR: i64 = 4;
 
+/// Tombstones and markers wait for their delete horizon for at most `delete.retention.ms` divided by this. A busy log has
+/// its next pass sooner, and so needs no extra one.
+const FOLLOW_UP_DIVISOR: i64 = 10;
+
 /// The topic configs that control compaction.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Compaction {
@@ -29,6 +33,8 @@ pub struct Compaction {
     /// `None` means no limit.
     pub max_lag_ms: Option<i64>,
     pub delete_retention_ms: i64,
+    /// See [`SieveRules::follow_up_ms`].
+    pub follow_up_ms: i64,
     pub segment_bytes: u64,
     pub segment_ms: i64,
     /// Segments are merged only if their timestamps are at most this far apart. `None` means no limit.
@@ -68,11 +74,13 @@ impl Compaction {
     /// Returns `None` if `cleanup.policy` lacks `compact`.
     pub fn of(settings: &LogSettings) -> Option<Self> {
         let age_ms = Retention::of(settings).and_then(|retention| retention.age_ms);
+        let delete_retention_ms = settings.delete_retention_ms.min(MAX_DELETE_RETENTION_MS);
         settings.cleanup.compacts().then(|| Self {
             min_dirty_ratio: settings.min_cleanable_dirty_ratio,
             min_lag_ms: settings.min_compaction_lag_ms,
             max_lag_ms: Some(settings.max_compaction_lag_ms).filter(|lag_ms| *lag_ms < i64::MAX),
-            delete_retention_ms: settings.delete_retention_ms.min(MAX_DELETE_RETENTION_MS),
+            delete_retention_ms,
+            follow_up_ms: delete_retention_ms / FOLLOW_UP_DIVISOR,
             segment_bytes: u64::try_from(settings.segment_bytes).unwrap_or(0),
             segment_ms: settings.segment_ms,
             merge_span_ms: age_ms.map(|age_ms| age_ms / MERGE_DELAY_DIVISOR),
@@ -109,7 +117,8 @@ impl Compaction {
         let is_unfinished = progress.clean_end < progress.goal_end;
         let has_work = need.dirty_bytes > 0 && (is_late || is_unfinished || need.dirty_ratio >= self.min_dirty_ratio);
         let has_expired = progress.horizon_ms.is_some_and(|horizon_ms| horizon_ms <= now_ms);
-        need.is_due = has_work || has_expired && all_bytes > 0;
+        let has_new_last = progress.goal_end == progress.clean_end.saturating_add(1) && progress.goal_end <= stable;
+        need.is_due = has_work || (has_expired || has_new_last) && all_bytes > 0;
         // An append rolls by `segment.ms` itself, so only a segment that gets none is left to this rule.
         need.wants_roll = active.bytes > 0
             && (is_overdue(sealed.len())? || now_ms.saturating_sub(times.modified_ms(sealed.len())?) > self.segment_ms);

@@ -9,9 +9,10 @@ pub struct Progress {
     pub gaps_end: Offset,
     /// The log is compacted up to this offset: each key occurs at most once below it. Later records are dirty.
     pub clean_end: Offset,
-    /// The offset that the last pass set out to reach. Passes continue until `clean_end` is there.
+    /// The offset that the last pass set out to reach. Passes continue until `clean_end` is there. It is one beyond the
+    /// log if an expired tombstone had to stay as the last record, so that the next record makes the log due.
     pub goal_end: Offset,
-    /// The earliest delete horizon at which a pass can remove a tombstone or a marker.
+    /// The earliest time at which a pass can give a tombstone or a marker its delete horizon, or remove it.
     pub horizon_ms: Option<i64>,
 }
 

@@ -1,6 +1,9 @@
 //! Decides what a pass keeps of each batch.
+//!
+//! A record is gone only when its segment is swapped, which a backup can delay for any time. A tombstone or a marker
+//! therefore gets its delete horizon from a later pass than the one that removes the records before it (T-552).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::KeyMap;
 use crate::engine::batch::recompress::Recompressed;
@@ -25,9 +28,15 @@ pub struct SieveRules {
     /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
     pub map: KeyMap,
     pub map_end: Offset,
+    /// The offset up to which earlier passes have compacted the log.
+    pub clean_end: Offset,
+    /// The last stable offset. The record before it stays, because readers take it as the sign that they are done (T-556).
+    pub stable: Offset,
     pub producers: BTreeMap<i64, LastWrite>,
     pub now_ms: i64,
     pub delete_retention_ms: i64,
+    /// How soon a pass must follow that can give the delete horizons which this one cannot.
+    pub follow_up_ms: i64,
 }
 
 /// What the log says about a batch.
@@ -59,10 +68,12 @@ pub enum SieveError {
 /// The state that a pass carries from batch to batch, across all segments (T-557).
 #[derive(Debug, Clone, Default)]
 pub struct Sieve {
-    /// The producers with a kept batch that no marker has followed yet.
-    unended: BTreeSet<i64>,
-    /// The earliest delete horizon at which a later pass can remove something.
+    /// The producers with a batch that no marker has followed yet, and whether any such batch stays.
+    unended: BTreeMap<i64, bool>,
+    /// The earliest time at which a later pass has a delete horizon to give, or something to remove.
     pub horizon_ms: Option<i64>,
+    /// Whether an expired tombstone stays because it is the last record.
+    pub keeps_last: bool,
 }
 
 impl Sieve {
@@ -79,13 +90,13 @@ impl Sieve {
         }
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Batch(header.last_offset()));
         let fate = match if place.is_aborted { Fate::Dropped } else { self.records(batch, header, rules)? } {
-            Fate::Dropped if !place.ends_segment && !is_last_write => return Ok(Fate::Dropped),
+            Fate::Dropped if !place.ends_segment && !is_last_write => Fate::Dropped,
             Fate::Dropped if header.count == 0 => Fate::Kept,
             Fate::Dropped => Fate::Rewritten(header_only(batch, header)),
             fate @ (Fate::Kept | Fate::Rewritten(_)) => fate,
         };
         if header.is_transactional() {
-            self.unended.insert(header.producer_id);
+            *self.unended.entry(header.producer_id).or_default() |= fate != Fate::Dropped;
         }
         Ok(fate)
     }
@@ -97,14 +108,20 @@ impl Sieve {
         each_record(batch, header, |record| {
             let is_tombstone = record.key.is_some() && !record.has_value;
             let latest = record.key.and_then(|key| rules.map.get(&key));
-            let stays = latest.is_none_or(|latest| latest <= record.offset) && !(is_tombstone && has_expired);
-            has_tombstone |= stays && is_tombstone;
-            survivors.push(record, stays);
+            let is_latest = latest.is_none_or(|latest| latest <= record.offset);
+            let is_over = is_tombstone && has_expired;
+            let is_last = record.offset.saturating_add(1) == rules.stable;
+            has_tombstone |= is_latest && is_tombstone && !has_expired;
+            self.keeps_last |= is_over && is_last;
+            survivors.push(record, is_latest && (!is_over || is_last));
         })
         .map_err(SieveError::Records)?;
-        // A tombstone beyond the map has not removed the earlier records of its key yet, so its time must not run.
-        let expires = has_tombstone && header.last_offset() < rules.map_end;
-        let horizon_ms = if expires { self.schedule(header, rules) } else { None };
+        let mut horizon_ms = None;
+        if has_tombstone && (header.has_delete_horizon() || header.last_offset() < rules.clean_end) {
+            horizon_ms = self.schedule(header, rules);
+        } else if has_tombstone {
+            self.follow_up(rules);
+        }
         match survivors.count() {
             0 => Ok(Fate::Dropped),
             count if count == header.count && horizon_ms.is_none() => Ok(Fate::Kept),
@@ -115,7 +132,10 @@ impl Sieve {
     /// A marker outlives all batches of its transaction by `delete.retention.ms` (T-552). Its key means nothing (T-553).
     fn marker(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Marker(header.producer_epoch));
-        if self.unended.remove(&header.producer_id) {
+        if let Some(has_batches) = self.unended.remove(&header.producer_id) {
+            if !has_batches {
+                self.follow_up(rules);
+            }
             return Ok(Fate::Kept);
         }
         if header.has_delete_horizon() && header.base_timestamp <= rules.now_ms {
@@ -137,9 +157,16 @@ impl Sieve {
     /// Notes when the batch expires. Returns its delete horizon if it has none yet.
     fn schedule(&mut self, header: &Header, rules: &SieveRules) -> Option<i64> {
         let new = (!header.has_delete_horizon()).then(|| rules.now_ms.saturating_add(rules.delete_retention_ms));
-        let horizon_ms = new.unwrap_or(header.base_timestamp);
-        self.horizon_ms = Some(self.horizon_ms.map_or(horizon_ms, |earliest| earliest.min(horizon_ms)));
+        self.due_at(new.unwrap_or(header.base_timestamp));
         new
+    }
+
+    fn follow_up(&mut self, rules: &SieveRules) {
+        self.due_at(rules.now_ms.saturating_add(rules.follow_up_ms));
+    }
+
+    fn due_at(&mut self, at_ms: i64) {
+        self.horizon_ms = Some(self.horizon_ms.map_or(at_ms, |earliest| earliest.min(at_ms)));
     }
 }
 

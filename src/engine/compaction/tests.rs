@@ -10,6 +10,7 @@ const DEFAULTS: Compaction = Compaction {
     min_lag_ms: 0,
     max_lag_ms: None,
     delete_retention_ms: 0,
+    follow_up_ms: 0,
     segment_bytes: 1 << 30,
     segment_ms: 1000,
     merge_span_ms: None,
@@ -56,6 +57,8 @@ fn a_log_is_due_by_its_settings() {
         ("segment.ms", DEFAULTS, clean(40), 45, 1450, (40, false, false)),
         ("it has passed without an append", DEFAULTS, clean(40), 45, 1451, (40, false, true)),
         ("T-552: a delete horizon", DEFAULTS, expiring(501), 45, 500, (40, false, false)),
+        ("T-556: a tombstone is last", DEFAULTS, Progress { goal_end: 41, ..clean(40) }, 40, 500, (40, false, false)),
+        ("it is no longer", DEFAULTS, Progress { goal_end: 41, ..clean(40) }, 41, 500, (40, true, false)),
         ("it is reached", DEFAULTS, expiring(500), 45, 500, (40, true, false)),
     ] {
         let Ok(need) = settings.need(&segments, &Times, &progress, stable, now_ms);

@@ -9,7 +9,7 @@ use crate::engine::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
     StepContext,
 };
-use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep};
+use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::engine::{GroupId, MemberClaim, Now, Refusal};
 
 impl CoordinatorState {
@@ -57,6 +57,11 @@ impl CoordinatorState {
     pub fn may_commit_without_epochs(&self, id: &GroupId, claim: &MemberClaim) -> Result<(), Refusal> {
         let has_epoch = self.consumer_group(id).is_some_and(|group| group.has_member_epoch(claim));
         if has_epoch { Err(Refusal::UnsupportedVersion) } else { Ok(()) }
+    }
+
+    /// The later versions have an error of their own for a group that does not exist (O-606).
+    pub fn may_commit_with_epochs(&self, id: &GroupId, claim: &MemberClaim, now: Now) -> Result<(), Refusal> {
+        if self.groups.get(id).is_some() { Ok(()) } else { commit_to_unknown(claim, true, now).map(drop) }
     }
 
     fn consumer_group(&self, id: &GroupId) -> Option<&ConsumerGroup> {

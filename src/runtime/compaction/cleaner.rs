@@ -7,6 +7,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::pace::Pace;
 use super::{Job, JobStep};
 use crate::clock::Clock;
 use crate::config::Config;
@@ -23,9 +24,6 @@ use crate::store::space::SpaceLevel;
 
 const STEP_BYTES: u64 = 256 << 10;
 
-/// A step counts as at most this much work. One that took longer has waited, for example while the process was suspended.
-const LONGEST_STEP: Duration = Duration::from_millis(100);
-
 /// The longest wait between two checks for shutdown.
 const PATIENCE: Duration = Duration::from_millis(50);
 
@@ -41,6 +39,8 @@ pub struct Cleaner {
     sleeper: Sleeper,
     /// The partitions whose last attempt failed.
     failed: BTreeMap<PartitionId, Retry>,
+    /// The partitions of compacted topics at the last survey.
+    compacted: Vec<PartitionId>,
 }
 
 #[derive(Clone, Copy)]
@@ -67,6 +67,7 @@ impl Cleaner {
             router,
             sleeper,
             failed: BTreeMap::new(),
+            compacted: Vec::new(),
         }
     }
 
@@ -96,8 +97,9 @@ impl Cleaner {
         let mut has_worked = false;
         let mut candidates = self.survey(may_roll);
         sort_by(&mut candidates, |one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
+        let mut pace = Pace::new(self.config.topics.compaction_busy_percent, self.appended(), self.clock.now().mono_ms);
         for candidate in &candidates {
-            match self.compact(candidate)? {
+            match self.compact(candidate, &mut pace)? {
                 Ok(is_complete) => {
                     has_worked |= is_complete;
                     self.failed.remove(&candidate.part);
@@ -114,8 +116,10 @@ impl Cleaner {
         let (catalog, now) = (self.router.catalog(), self.clock.now());
         let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
         let failed_before = std::mem::take(&mut self.failed);
+        self.compacted.clear();
         for topic in catalog.iter() {
             let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.levels)) else { continue };
+            self.compacted.extend(topic.parts.iter());
             for (index, part) in topic.parts.iter().copied().enumerate() {
                 let retry = failed_before.get(&part).copied();
                 self.failed.extend(retry.map(|retry| (part, retry)));
@@ -156,7 +160,7 @@ impl Cleaner {
     }
 
     /// Runs one job. Returns whether it completed a pass.
-    fn compact(&self, candidate: &Candidate) -> Result<Result<bool, StoreError>, Stopped> {
+    fn compact(&self, candidate: &Candidate, pace: &mut Pace) -> Result<Result<bool, StoreError>, Stopped> {
         let (router, part, began) = (&self.router, candidate.part, self.clock.exact());
         let limits = PassLimits {
             map_bytes: self.config.memory.compaction_bytes,
@@ -178,7 +182,8 @@ impl Cleaner {
                 Ok(JobStep::Read(bytes)) => {
                     router.metrics().compaction_read(bytes);
                     read_bytes = bytes.saturating_add(read_bytes);
-                    self.rest(self.clock.exact().saturating_sub(step_began))?;
+                    pace.count(bytes, &|| self.appended(), self.clock.now().mono_ms);
+                    self.rest(pace, self.clock.exact().saturating_sub(step_began))?;
                 }
                 Ok(JobStep::Waiting) => {}
                 Ok(JobStep::Postponed) => self.sleeper.pause(Some(PATIENCE))?,
@@ -203,14 +208,20 @@ impl Cleaner {
         Ok(Ok(true))
     }
 
-    /// Makes way for transactions after a step. A low priority is not enough for that, because they also wait for the
-    /// disk and the page cache. On a full disk, freeing space is what helps them.
-    fn rest(&self, worked: Duration) -> Result<(), Stopped> {
+    /// On a full disk, freeing space is what helps transactions.
+    fn rest(&self, pace: &Pace, worked: Duration) -> Result<(), Stopped> {
         let partitions = &self.router.partitions;
-        if partitions.commits().transactions() == 0 || partitions.space().level() == SpaceLevel::Low {
-            return Ok(());
+        let since_commit_ms = self.clock.now().mono_ms.saturating_sub(partitions.commits().decided_mono_ms());
+        match pace.rest(worked, since_commit_ms) {
+            Some(rest) if partitions.space().level() != SpaceLevel::Low => self.sleeper.pause(Some(rest)),
+            Some(_) | None => Ok(()),
         }
-        self.sleeper.pause(Some(rest_after(worked, self.config.topics.compaction_busy_percent)))
+    }
+
+    /// Adds up the bytes that were appended to compacted topics.
+    fn appended(&self) -> u64 {
+        let slots = self.compacted.iter().filter_map(|part| self.router.partitions.slot(*part));
+        slots.map(|slot| slot.shared.appended_bytes()).sum()
     }
 
     /// Whether the partition still has the settings and the files that the job began with.
@@ -228,27 +239,5 @@ impl Cleaner {
         self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
         let what = "a partition cannot be compacted; it is served as before";
         tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
-    }
-}
-
-/// Returns the pause that makes `worked` the given share of the time.
-fn rest_after(worked: Duration, percent: u32) -> Duration {
-    worked.min(LONGEST_STEP).saturating_mul(100_u32.saturating_sub(percent)).checked_div(percent).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_rest_leaves_the_cleaner_its_share() {
-        for (percent, rest_ms) in [(100, 0), (50, 30), (15, 170), (1, 2_970)] {
-            assert_eq!(rest_after(Duration::from_millis(30), percent), Duration::from_millis(rest_ms), "{percent} %");
-        }
-    }
-
-    #[test]
-    fn a_stalled_step_does_not_stop_compaction_for_long() {
-        assert_eq!(rest_after(Duration::from_secs(600), 10), Duration::from_millis(900));
     }
 }

@@ -4,6 +4,7 @@
 //! anything else. `partition/compact.rs` has the owner's side.
 
 pub mod cleaner;
+mod pace;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,8 +44,10 @@ pub enum Answer {
 
 pub struct Prepared {
     pub reader: LogReader,
-    /// Below this offset all transactions are complete, and a power cut changes nothing about that.
+    /// The last stable offset.
     pub stable: Offset,
+    /// Below this offset all transactions are complete, and a power cut changes nothing about that.
+    pub settled: Offset,
     pub producers: BTreeMap<i64, LastWrite>,
 }
 
@@ -128,12 +131,13 @@ impl Job {
 
     fn answered(&mut self, answer: Answer, (before, after): (u64, u64), now: Now) -> Result<JobStep, StoreError> {
         match answer {
-            Answer::Prepared(Prepared { reader, stable, producers }) => {
-                let need = reader.compaction_need(&self.settings, stable, now.wall_ms)?;
-                if !need.is_due {
+            Answer::Prepared(Prepared { reader, stable, settled, producers }) => {
+                if !reader.compaction_need(&self.settings, stable, now.wall_ms)?.is_due {
                     return Ok(JobStep::Abandoned);
                 }
-                let pass = Pass::new(reader.clone(), self.settings, need.end, producers, self.limits, now.wall_ms);
+                // The log may have rolled since its recovery point was stored.
+                let end = reader.compaction_need(&self.settings, settled, now.wall_ms)?.end;
+                let pass = Pass::new(reader.clone(), self.settings, end, stable, producers, self.limits, now.wall_ms);
                 self.pass = Some((reader, pass));
                 Ok(JobStep::Read(0))
             }

@@ -24,7 +24,9 @@ impl Coordinator {
 
     pub(super) fn commit_offsets(&mut self, commit: &CommitOffsets, now: Now) -> Result<(), Refusal> {
         let CommitOffsets { group, claim, offsets, retention_ms, knows_member_epochs } = commit;
-        if !knows_member_epochs {
+        if *knows_member_epochs {
+            self.state.may_commit_with_epochs(group, claim, now)?;
+        } else {
             self.state.may_commit_without_epochs(group, claim)?;
         }
         self.state.commit_offsets(group, claim, offsets, *retention_ms, now)

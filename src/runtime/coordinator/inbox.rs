@@ -150,11 +150,15 @@ fn turn(
     clock: &Clock,
     router: &Router,
 ) -> Result<(), StoreError> {
-    let turn = owner.turn(messages, clock.now())?;
+    let now = clock.now();
+    let turn = owner.turn(messages, now)?;
     // This is set before any reply is sent, so that a refused client can be given the reason.
     router.set_disk_full(owner.disk_full_reason());
     let commits = router.partitions.commits();
     commits.set_transactions(owner.state.active_transactions());
+    if !turn.markers.is_empty() {
+        commits.set_decided(now.mono_ms);
+    }
     let _one_flush = commits.batching();
     router.deliver_all(commits.commit(turn));
     Ok(())

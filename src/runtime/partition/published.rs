@@ -1,6 +1,6 @@
 //! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -78,6 +78,7 @@ pub struct SharedPartition {
     reader: Mutex<Option<LogReader>>,
     pub(in crate::runtime) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
+    appended_bytes: AtomicU64,
 }
 
 impl SharedPartition {
@@ -89,6 +90,7 @@ impl SharedPartition {
             reader: Mutex::new(None),
             flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
+            appended_bytes: AtomicU64::new(0),
         }
     }
 
@@ -103,6 +105,15 @@ impl SharedPartition {
 
     pub(super) fn set_producers(&self, count: usize) {
         self.producers.store(count, Ordering::Relaxed);
+    }
+
+    /// The size of the batches that were appended since startup.
+    pub fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_appended(&self, bytes: u64) {
+        self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     pub fn watch(&self) -> watch::Receiver<Published> {

@@ -39,6 +39,13 @@ impl Counted {
         Self::Batch { within, records, bytes: u64::try_from(bytes).unwrap_or(0) }
     }
 
+    pub(super) fn batch_bytes(&self) -> u64 {
+        match *self {
+            Self::Batch { bytes, .. } => bytes,
+            Self::Marker { .. } => 0,
+        }
+    }
+
     pub(super) fn marker(producer: Producer, outcome: Outcome) -> Self {
         Self::Marker { producer_id: producer.id, outcome }
     }

@@ -370,6 +370,7 @@ impl PartitionOwner {
             self.log.record_aborted(aborted);
         }
         self.traffic.count(&buffer.counted);
+        self.shared.count_appended(buffer.counted.iter().map(Counted::batch_bytes).sum());
         self.settings.events.emit(&Event::BatchesAppended { part: self.part, batches: &buffer.sequenced });
         self.shared.set_producers(self.engine.producer_count());
         for decision_id in &buffer.decision_ids {

@@ -81,6 +81,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
         min_lag_ms: 0,
         max_lag_ms: None,
         delete_retention_ms: dice.pick(&[0, 300]),
+        follow_up_ms: 30,
         segment_bytes: dice.pick(&[300, 2_000]),
         segment_ms: i64::MAX,
         merge_span_ms: None,
@@ -217,11 +218,13 @@ impl World<'_> {
     /// Compares the log with the truth, and returns its records.
     fn check(&mut self) -> Records {
         self.follow();
-        let Some((records, _)) = self.consume(0) else { return Records::new() };
+        let Some((records, end)) = self.consume(0) else { return Records::new() };
         for (offset, record) in &records {
             assert_eq!(self.truth.get(offset), Some(record), "the record at {offset}");
         }
         let start = self.harness.published(self.part).log_start;
+        let last = end - 1;
+        assert!(last < start || records.get(&last) == self.truth.get(&last), "T-556: the last record is gone");
         let table = |records: &Records| {
             let latest: BTreeMap<_, _> =
                 records.range(start..).map(|(at, (key, value))| (key.clone(), (*at, value.is_some()))).collect();

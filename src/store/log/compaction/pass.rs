@@ -87,20 +87,30 @@ struct Group {
 
 impl Pass {
     /// Begins a pass up to the segment boundary `end`. Below it, all transactions must be complete, their markers and a
-    /// recovery point must be durable, and `producers` must be current.
+    /// recovery point must be durable, and `producers` must be current. `stable` is the last stable offset.
     pub fn new(
         reader: LogReader,
         settings: Compaction,
         end: Offset,
+        stable: Offset,
         producers: BTreeMap<i64, LastWrite>,
         limits: PassLimits,
         now_ms: i64,
     ) -> Self {
         let (segments, before) = (reader.shared.segments(), *reader.shared.progress.lock());
-        let (map, delete_retention_ms) = (KeyMap::new(limits.map_bytes, limits.seed), settings.delete_retention_ms);
+        let rules = SieveRules {
+            map: KeyMap::new(limits.map_bytes, limits.seed),
+            map_end: end,
+            clean_end: before.clean_end,
+            stable,
+            producers,
+            now_ms,
+            delete_retention_ms: settings.delete_retention_ms,
+            follow_up_ms: settings.follow_up_ms,
+        };
         Self {
             at: segments.partition_point(|segment| segment.base <= before.clean_end).saturating_sub(1),
-            rules: SieveRules { map, map_end: end, producers, now_ms, delete_retention_ms },
+            rules,
             reader,
             settings,
             limits,
@@ -216,13 +226,14 @@ impl Pass {
             return Step::Read(0);
         }
         let clean_end = self.rules.map_end.max(self.before.clean_end);
-        let progress = Progress { clean_end, horizon_ms: self.sieve.horizon_ms, ..self.progress() };
+        let goal_end = self.end.saturating_add(self.sieve.keeps_last.into());
+        let progress = Progress { clean_end, goal_end, horizon_ms: self.sieve.horizon_ms, ..self.progress() };
         Step::Change(Box::new(Change::new(&self.reader, progress, None)))
     }
 
     /// Returns the progress to store while the pass is under way. Its goal makes an interrupted pass start again.
     fn progress(&self) -> Progress {
-        Progress { goal_end: self.end, gaps_end: self.gaps_end, ..self.before }
+        Progress { goal_end: self.end.max(self.before.goal_end), gaps_end: self.gaps_end, ..self.before }
     }
 
     fn sift_batch(&mut self, mut group: Box<Group>) -> Result<Step, StoreError> {

@@ -19,6 +19,7 @@ const EAGER: Compaction = Compaction {
     min_lag_ms: 0,
     max_lag_ms: None,
     delete_retention_ms: RETENTION_MS,
+    follow_up_ms: 0,
     segment_bytes: 1500,
     segment_ms: i64::MAX,
     merge_span_ms: None,
@@ -159,7 +160,7 @@ impl Compacted {
     fn pass(&self, limits: PassLimits) -> Result<Option<Pass>, StoreError> {
         let (reader, producers) = (self.rig.log.reader(), self.rig.state.0.last_writes());
         let need = reader.compaction_need(&self.settings, self.stable(), self.now_ms)?;
-        Ok(need.is_due.then(|| Pass::new(reader, self.settings, need.end, producers, limits, self.now_ms)))
+        Ok(need.is_due.then(|| Pass::new(reader, self.settings, need.end, self.stable(), producers, limits, self.now_ms)))
     }
 
     /// Runs passes until none is due, and returns their number.
@@ -174,14 +175,14 @@ impl Compacted {
     }
 
     fn compact_model(&mut self, end: Offset) {
-        let (all, now_ms) = (self.model.clone(), self.now_ms);
+        let (all, now_ms, last) = (self.model.clone(), self.now_ms, self.stable() - 1);
         self.model.retain_mut(|Written { seen, horizon_ms, .. }| {
             let replaces =
                 |other: &Written| other.seen.key == seen.key && (seen.offset + 1..end).contains(&other.seen.offset);
             seen.offset >= end
                 || seen.key.is_none()
                 || !all.iter().any(replaces)
-                    && (seen.value.is_some() || now_ms < *horizon_ms.get_or_insert(now_ms + RETENTION_MS))
+                    && (seen.value.is_some() || now_ms < *horizon_ms.get_or_insert(now_ms + RETENTION_MS) || seen.offset == last)
         });
     }
 

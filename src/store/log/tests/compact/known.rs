@@ -33,6 +33,8 @@ fn outline(log: &Compacted) -> String {
 fn each_rule_keeps_its_batches() {
     let delete = || Act::Write(None, 0, vec![(1, false)]);
     let twice = || vec![txn(7, 1), End(7, Commit), txn(7, 1), End(7, Commit), Roll, PASS];
+    let last_expired = || vec![put(1), delete(), Roll, PASS, EXPIRE, PASS];
+    let mixed = vec![(1, true), (2, false), (3, true), (1, false)];
     let rows = [
         ("the latest record stays", vec![put(1), put(2), put(1), Roll, PASS], "1:1 2:1"),
         ("T-550: the active segment", vec![put(1), Roll, put(1), put(1), PASS], "0:1 1:1 2:1"),
@@ -44,7 +46,10 @@ fn each_rule_keeps_its_batches() {
         ("T-552: its end", [twice(), vec![EXPIRE, PASS]].concat(), "2:1 3:C"),
         ("C-25", vec![txn(7, 1), End(7, Abort), put(2), Roll, PASS, EXPIRE, PASS, Act::Restart(false)], "0:0 1:A 2:1"),
         ("T-555: a marker alone", vec![End(7, Commit), put(2), Roll, PASS, EXPIRE, PASS], "0:Ch 1:1"),
-        ("T-556", vec![put(1), delete(), Roll, PASS, EXPIRE, PASS], "1:0"),
+        ("T-556: the last record", last_expired(), "1:1h"),
+        ("T-556: once it is not the last", [last_expired(), vec![put(2), PASS]].concat(), "1:0 2:1"),
+        ("T-556: before an open transaction", vec![put(1), delete(), Roll, txn(7, 2), PASS, EXPIRE, PASS], "1:1h 2:1"),
+        ("T-556: the rest of its batch", vec![Act::Write(None, 4, mixed), Roll, PASS, EXPIRE, PASS], "0:2h"),
         ("T-557", vec![put(1), txn(7, 1), put(2), Roll, txn(7, 1), End(7, Abort), PASS], "0:1 2:1 3:1 4:A"),
         ("C-78", vec![put(0), Act::Write(None, 0, vec![(0, false)]), Roll, PASS, EXPIRE, PASS], "0:1 1:1"),
     ];
@@ -56,12 +61,38 @@ fn each_rule_keeps_its_batches() {
 }
 
 #[test]
+fn time_runs_from_when_the_earlier_records_are_gone() {
+    let delete = || Act::Write(None, 0, vec![(1, false)]);
+    for (case, acts, offset) in [
+        ("a tombstone", vec![put(1), delete()], 1),
+        ("a tombstone in a later segment", vec![put(1), Roll, put(3), delete()], 2),
+        ("a commit marker", vec![txn(7, 1), End(7, Commit), txn(7, 1), End(7, Commit)], 1),
+        ("an abort marker", vec![txn(7, 1), End(7, Abort), txn(7, 1), End(7, Commit)], 1),
+    ] {
+        let mut log = Compacted::after(&[acts, vec![put(2), Roll]].concat());
+        log.settings.follow_up_ms = 10;
+        log.rig.checkpoint();
+        let mut pass = log.pass(LIMITS).unwrap().unwrap();
+        log.play(&Wait(5 * RETENTION_MS));
+        while let Some(mut change) = next_change(&mut pass).unwrap() {
+            assert!(log.rig.log.apply(&mut change).unwrap());
+        }
+        for (wait_ms, stays) in [(0, true), (RETENTION_MS - 1, true), (1, false)] {
+            log.play(&Wait(wait_ms));
+            log.compact(LIMITS).unwrap();
+            let is_there = log.batches().iter().any(|batch| Header::read(batch).unwrap().base_offset == offset);
+            assert_eq!(is_there, stays, "T-552: {case}, after {wait_ms} ms more");
+        }
+    }
+}
+
+#[test]
 fn many_small_passes_equal_one_large_pass() {
     let (mut small, mut large) = (Compacted::after(&history(12)), Compacted::after(&history(12)));
     small.rig.checkpoint();
     large.rig.checkpoint();
     assert!(small.compact(PassLimits { map_bytes: 64, ..LIMITS }).unwrap() > 10);
-    assert_eq!(large.compact(LIMITS).unwrap(), 1);
+    assert_eq!(large.compact(LIMITS).unwrap(), 2, "the second gives the delete horizons");
     assert_eq!(small.consume(0, usize::MAX), large.consume(0, usize::MAX));
 }
 
