@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -16,6 +17,9 @@ use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::broker::Broker;
 use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use crate::wire::{Api, codes};
+
+/// The pause between the requests of a consumer for whose wait there is no memory.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a handler returns. It ends early with `?` if its request cannot be decoded.
 pub(super) type HandlerResult = Result<Handled, Close>;
@@ -84,6 +88,21 @@ impl Call {
         let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
         let first = self.peer.state.txn_client.get_or_init(new);
         Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
+    }
+
+    /// Gives back the budgets that other requests queue for, if there is other memory for this one.
+    pub(super) fn begin_waiting(&self) -> bool {
+        self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting())
+    }
+
+    /// Whether a consumer may wait for records. If not, it must be answered now, and its next request stays in the socket
+    /// for a moment.
+    pub(super) fn may_wait(&self, max_wait: Duration) -> bool {
+        let may_wait = self.begin_waiting();
+        if !may_wait {
+            self.peer.state.mute.extend(i32::try_from(max_wait.min(POLL_INTERVAL).as_millis()).unwrap_or(0));
+        }
+        may_wait
     }
 
     /// Decodes the body, which has passed the guard.

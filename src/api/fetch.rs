@@ -201,7 +201,7 @@ async fn fetch(
                 .map(|(target, served)| FetchEntry { part: target.part(), served })
                 .collect();
         }
-        timed_out = !changed(&mut targets, deadline.as_mut()).await;
+        timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
     }
 }
 

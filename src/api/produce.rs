@@ -169,7 +169,7 @@ impl From<Refusal> for ProduceError {
 
 impl From<AppendRefusal> for ProduceError {
     fn from(AppendRefusal { refusal, log_start }: AppendRefusal) -> Self {
-        let at_limit = "The partition takes no new producer, because the broker's limit producers.max_ids is reached.";
+        let at_limit = "The broker has reached its limit producers.max_ids, or memory.state_bytes for transactions.";
         let message = (refusal == Refusal::PolicyViolation).then(|| at_limit.to_owned());
         Self { log_start: log_start.unwrap_or(-1), message, ..Self::from(refusal) }
     }
@@ -294,6 +294,9 @@ async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec
     let mut memory = ctx.broker.codec_pool().budget(validated.iter().filter(is_recompressed).count());
     for one in validated {
         all.push(match one {
+            Validated::Unfinished(input) if input.needs_recompression() && memory.is_used_up() => {
+                finish_validation(ctx, call, &input, Err(Rejection::busy()))
+            }
             Validated::Unfinished(input) => {
                 let long = input.clone();
                 let verdict = ctx.broker.codec_pool().work(move |mut budget| long.validate(&mut budget)).await;

@@ -1,5 +1,6 @@
 //! The interface between `net` and the handlers, which turn each request into a response, or into none.
 
+use super::lease::Lease;
 use super::presence::Presence;
 use super::throttle::Mute;
 use crate::config::ListenerName;
@@ -10,11 +11,12 @@ use crate::runtime::share_groups::SessionsGuard;
 use crate::wire::Api;
 use crate::wire::fetch_response::Payload;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// A request in a supported version, whose body has passed [`crate::wire::guard`].
 #[derive(Debug)]
@@ -47,6 +49,8 @@ pub struct Peer {
 pub struct ConnectionState {
     pub mute: Mute,
     pub presence: Presence,
+    /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
+    pub lease: Mutex<Weak<Lease>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.

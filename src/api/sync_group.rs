@@ -14,6 +14,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: SyncGroupRequest = call.decode()?;
     let synced = if is_complete(&request, call.version) {
         let group = GroupId::from(request.group_id.as_str());
+        call.begin_waiting();
         ctx.broker.sync(group, sync(&request)).await.unwrap_or_else(SyncReply::refused)
     } else {
         SyncReply::refused(Refusal::InconsistentGroupProtocol)

@@ -18,6 +18,7 @@ const SHARES: &[(&str, i64)] = &[
     ("memory.unpacking_bytes", 8),
     ("memory.session_bytes", 2),
     ("memory.compaction_bytes", 4),
+    ("memory.state_bytes", 24),
 ];
 
 /// The count limits, each with the bytes of memory that allow one item. At the limit, connections use a quarter of the

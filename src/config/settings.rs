@@ -262,10 +262,12 @@ settings! {
         // After loading, this is the configured or detected limit, or 0 if it is unknown.
         limit_bytes: i64 = 0, bytes(0, 1 << 50), "memory that the budgets are derived from; 0 to detect it";
         answer_bytes: usize = 256 << 20, bytes(MIB, 1 << 42), "total memory for the records in Fetch responses";
-        decoding_bytes: usize = 128 << 20, bytes(MIB, 1 << 42), "total memory for decoded requests";
+        decoding_bytes: usize = 128 << 20, bytes(MIB, 1 << 42), "total memory for decoded requests; those that wait have as much again";
         unpacking_bytes: usize = 192 << 20, bytes(MIB, 1 << 42),
             "total memory for decompressing and recompressing batches";
         session_bytes: usize = 64 << 20, bytes(MIB, 1 << 42), "total memory for fetch sessions";
+        state_bytes: usize = 4 << 30, bytes(MIB, 1 << 42),
+            "total memory for topics, groups, offsets, transactional ids and ACLs";
         compaction_bytes: usize = 128 << 20, bytes(MIB, INT), "memory for the keys of one pass of compaction";
     }
 

@@ -72,6 +72,11 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         lower.chain(upper.filter_map(|(key, row)| row.as_ref().map(|row| (key, row))))
     }
 
+    /// Iterates over the keys of the rows that this turn has put.
+    pub fn uncommitted_keys(&self) -> impl Iterator<Item = &K> {
+        self.uncommitted.iter().filter(|(_, row)| row.is_some()).map(|(key, _)| key)
+    }
+
     /// Counts committed rows only.
     pub fn len(&self) -> usize {
         self.base.len()

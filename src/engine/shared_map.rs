@@ -12,11 +12,20 @@ const CHUNK_ENTRIES: usize = 128;
 #[derive(Debug, Clone)]
 pub(super) struct SharedMap<K, V> {
     chunks: Vec<Arc<Vec<(K, V)>>>,
+    len: usize,
 }
+
+impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for SharedMap<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl<K: Ord + Clone, V: Clone + Eq> Eq for SharedMap<K, V> {}
 
 impl<K, V> Default for SharedMap<K, V> {
     fn default() -> Self {
-        Self { chunks: Vec::new() }
+        Self { chunks: Vec::new(), len: 0 }
     }
 }
 
@@ -43,13 +52,17 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         let index = self.chunk_of(&key);
         let Some(chunk) = self.chunks.get_mut(index) else {
             self.chunks.push(Arc::new(vec![(key, value)]));
+            self.len = 1;
             return;
         };
         let chunk = Arc::make_mut(chunk);
         let at = chunk.partition_point(|(k, _)| *k < key);
         match chunk.get_mut(at) {
             Some(entry) if entry.0.cmp(&key) == Ordering::Equal => entry.1 = value,
-            Some(_) | None => chunk.insert(at, (key, value)),
+            Some(_) | None => {
+                chunk.insert(at, (key, value));
+                self.len = self.len.saturating_add(1);
+            }
         }
         if chunk.len() > CHUNK_ENTRIES {
             let upper = chunk.split_off(chunk.len().div_euclid(2));
@@ -68,6 +81,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         if let Some(chunk) = self.chunks.get_mut(index) {
             let chunk = Arc::make_mut(chunk);
             chunk.retain(|(k, _)| k.borrow() != key);
+            self.len = self.len.saturating_sub(1);
             if chunk.is_empty() {
                 self.chunks.remove(index);
             }
@@ -75,7 +89,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.chunks.iter().map(|chunk| chunk.len()).sum()
+        self.len
     }
 
     /// All entries in the order of their keys.

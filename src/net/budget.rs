@@ -1,6 +1,7 @@
 //! The memory budget that the requests of all connections share.
 
 use super::limits::NetLimits;
+use crate::api::lease::Lease;
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -19,6 +20,8 @@ pub struct RequestBudget {
     short: BytePool,
     long: BytePool,
     decoded: BytePool,
+    /// For the requests that wait with a [`Lease`].
+    waiting: BytePool,
     logins: BytePool,
 }
 
@@ -31,7 +34,14 @@ struct BytePool {
 
 /// Reserved bytes, which are released on drop.
 #[derive(Debug)]
-pub(super) struct BudgetPermit(#[expect(dead_code, reason = "held for its drop")] Option<OwnedSemaphorePermit>);
+pub(super) struct BudgetPermit(Option<OwnedSemaphorePermit>);
+
+/// What a request holds until its response is built.
+pub(super) enum RequestMemory {
+    /// The frame's permit is bound to its bytes.
+    Decoded { _permit: BudgetPermit },
+    Leased(Arc<Lease>),
+}
 
 impl RequestBudget {
     pub fn new(limits: &NetLimits) -> Self {
@@ -41,6 +51,7 @@ impl RequestBudget {
             short: BytePool::of(short),
             long: BytePool::of(long),
             decoded: BytePool::of(limits.decoded_bytes),
+            waiting: BytePool::of(limits.decoded_bytes),
             logins: BytePool::of(LONG_LOGINS_BYTES),
         }
     }
@@ -59,6 +70,12 @@ impl RequestBudget {
     /// so these waits cannot deadlock.
     pub(super) async fn decoded(&self, bytes: usize) -> BudgetPermit {
         self.decoded.take(bytes).await
+    }
+
+    /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
+    pub(super) fn lease(&self, permits: [BudgetPermit; 2], frame_bytes: usize, decoded_bytes: usize) -> RequestMemory {
+        let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2).min(self.waiting.bytes);
+        RequestMemory::Leased(Arc::new(Lease::new(permits.map(|permit| permit.0), bytes, Arc::clone(&self.waiting.free))))
     }
 
     /// Returns the free bytes of the pools for short frames, long frames and decoding.

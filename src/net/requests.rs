@@ -1,10 +1,11 @@
 //! The reading half of a connection: reads frames, validates them and passes them to the writing half.
 
-use super::budget::BudgetPermit;
+use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::{Network, stopped};
 use super::session::SaslSession;
+use crate::api::lease::is_leased;
 use crate::api::presence::Presence;
 use crate::api::service::{Incoming, Peer};
 use crate::runtime::futures::noting_wait;
@@ -39,8 +40,7 @@ pub(super) enum FrameAction {
     /// Passes the request to its handler.
     Dispatch {
         request: Incoming,
-        /// The memory reserved for decoding.
-        decoded: BudgetPermit,
+        memory: RequestMemory,
         /// Whether the request was too long. Its records were discarded, and it must be refused.
         is_long: bool,
     },
@@ -173,7 +173,7 @@ async fn read_request<R: AsyncRead + Unpin>(
         Ok(read) => read?,
         Err(_late) => return Err(CloseReason::SlowFrame(time)),
     };
-    let frame = memory.bind(bytes);
+    let (frame, unbound) = if is_leased(kind.api()) { (bytes.freeze(), Some(memory)) } else { (memory.bind(bytes), None) };
     let (api, version) = match kind {
         FrameKind::Request(api, version) => (api, version),
         FrameKind::LongProduce(version) => (Api::Produce, version),
@@ -184,7 +184,11 @@ async fn read_request<R: AsyncRead + Unpin>(
     };
     let (request, decoded_bytes) = parse_request(api, version, frame, net)?;
     let decoded = reader.while_connected(net.budget.decoded(decoded_bytes), Some(&request)).await?;
-    Ok(FrameAction::Dispatch { request, decoded, is_long })
+    let memory = match unbound {
+        Some(frame) => net.budget.lease([frame, decoded], length, decoded_bytes),
+        None => RequestMemory::Decoded { _permit: decoded },
+    };
+    Ok(FrameAction::Dispatch { request, memory, is_long })
 }
 
 /// Returns the request in a frame, and the number of bytes that decoding it may allocate.

@@ -3,7 +3,7 @@
 //! [`write()`] drives the requests in flight, [`send`] frames their responses, and [`ResponseWriter`] writes the bytes
 //! from memory or from segment files.
 
-use super::budget::BudgetPermit;
+use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::Network;
@@ -74,8 +74,11 @@ fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
 }
 
 fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
-    let (api, version, correlation_id, state, decoded) = match ready.action {
-        FrameAction::Dispatch { request, decoded, is_long } => {
+    let (api, version, correlation_id, state, memory) = match ready.action {
+        FrameAction::Dispatch { request, memory, is_long } => {
+            if let RequestMemory::Leased(lease) = &memory {
+                *peer.state.lease.lock() = Arc::downgrade(lease);
+            }
             let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
             let handler = if is_long {
                 net.log.long_request(peer, ready.frame_bytes, net.limits.frame.max_bytes);
@@ -83,7 +86,7 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
             } else {
                 net.service.call(peer, request)
             };
-            (api, version, correlation_id, RequestState::Running(handler), Some(decoded))
+            (api, version, correlation_id, RequestState::Running(handler), Some(memory))
         }
         FrameAction::Respond { api, version, correlation_id, body } => {
             (api, version, correlation_id, RequestState::Done(Handled::Response(vec![body])), None)
@@ -91,7 +94,7 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
     };
     net.observer.started(api, ready.frame_bytes);
     let since = Instant::now();
-    (RequestSlot { api, version, correlation_id, since, decoded, _permit: ready.permit }, state)
+    (RequestSlot { api, version, correlation_id, since, memory, _permit: ready.permit }, state)
 }
 
 /// A request's position in the order of responses. Dropping it after the response is written releases its permit.
@@ -101,7 +104,7 @@ struct RequestSlot {
     correlation_id: i32,
     since: Instant,
     /// Released as soon as the response is built, so a client that does not read cannot hold this memory.
-    decoded: Option<BudgetPermit>,
+    memory: Option<RequestMemory>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -122,7 +125,7 @@ impl InFlightRequests {
             for (slot, state) in &mut self.0 {
                 state.poll(context);
                 if matches!(state, RequestState::Done(_)) {
-                    slot.decoded = None;
+                    slot.memory = None;
                 }
             }
             let done = self.take_done();

@@ -20,6 +20,9 @@ use crate::runtime::router::PendingReply;
 
 // ---- Topics and partitions ----
 
+/// A request that deletes more topics takes several turns, so that transactions can commit in between.
+const TOPICS_PER_TURN: usize = 50;
+
 impl Broker {
     /// CreateTopics, with a result for each name. The random topic ids are generated here.
     pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<CreateResult>, Refusal> {
@@ -39,7 +42,15 @@ impl Broker {
         &self,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        expect_reply!(Reply::Deleted, self.request(Command::DeleteTopics(keys)).await?)
+        let mut results = Vec::with_capacity(keys.len());
+        for some in keys.chunks(TOPICS_PER_TURN) {
+            match self.request(Command::DeleteTopics(some.to_vec())).await {
+                Ok(reply) => results.extend(expect_reply!(Reply::Deleted, reply)?),
+                Err(refusal) if results.is_empty() => return Err(refusal),
+                Err(refusal) => results.extend(some.iter().map(|_| Err(refusal))),
+            }
+        }
+        Ok(results)
     }
 
     /// CreatePartitions, with a result for each name in order of first appearance.

@@ -81,7 +81,7 @@ impl CodecPool {
 
     /// Returns the budget for a request that recompresses this many batches.
     pub fn budget(&self, batches: usize) -> RecompressBudget<'_> {
-        RecompressBudget { pool: self, batches, held: None, is_alone: false }
+        RecompressBudget { pool: self, batches, held: None, extra_bytes: 0, is_used_up: false }
     }
 
     /// Adds a request to its connection's queue. Call it before the first `await`. Returns `None` if the request is
@@ -96,25 +96,39 @@ pub struct RecompressBudget<'a> {
     pool: &'a CodecPool,
     batches: usize,
     held: Option<Reserved>,
-    /// Whether the request holds the whole budget. It may then exceed it, or it would be refused forever.
-    is_alone: bool,
+    /// What the request may hold beyond the budget. One that has the whole budget may have twice as much again, so that
+    /// a broker with little memory still takes an ordinary request at once.
+    extra_bytes: usize,
+    is_used_up: bool,
 }
 
 impl RecompressBudget<'_> {
     /// Attaches a reservation to `bytes` that lasts until their last slice is dropped. Only the first call waits, and
     /// reserves as much for every batch, because two requests that wait while holding memory could deadlock. A later
-    /// call returns `None` if the memory does not suffice.
+    /// call returns `None` if the memory does not suffice. The first batch is always held, so a client that sends the
+    /// others again makes progress.
     pub async fn hold(&mut self, bytes: Bytes) -> Option<Bytes> {
         if let Some(held) = &mut self.held {
-            let is_counted = held.grow_to(bytes.len());
-            return (is_counted || self.is_alone).then(|| held.bind(bytes));
+            if !held.grow_to(bytes.len()) {
+                let missing = bytes.len().saturating_sub(held.bytes());
+                self.is_used_up |= missing > self.extra_bytes;
+                self.extra_bytes = self.extra_bytes.saturating_sub(missing);
+            }
+            return (!self.is_used_up).then(|| held.bind(bytes));
         }
         let all = self.pool.recompressed_bytes;
         let wanted = bytes.len().saturating_mul(self.batches.max(1)).min(all);
         let recompressed = Arc::clone(&self.pool.recompressed);
         let permits = recompressed.acquire_many_owned(u32::try_from(wanted).unwrap_or(u32::MAX)).await.ok()?;
-        self.is_alone = wanted == all;
+        if wanted == all {
+            self.extra_bytes = all.saturating_mul(2).saturating_sub(bytes.len().saturating_sub(all));
+        }
         Some(self.held.insert(Reserved::from(permits)).bind(bytes))
+    }
+
+    /// Whether a batch has been refused, so that the later ones need not be decompressed.
+    pub fn is_used_up(&self) -> bool {
+        self.is_used_up
     }
 }
 

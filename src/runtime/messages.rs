@@ -377,4 +377,6 @@ pub struct CoordinatorGauges {
     pub groups: [u64; 5],
     /// The members of all groups.
     pub members: u64,
+    /// The memory of each kind of state, in the order of `StateKind::ALL`.
+    pub state_bytes: [u64; 6],
 }

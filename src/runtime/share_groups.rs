@@ -3,10 +3,10 @@
 use std::sync::{Arc, Weak};
 
 use crate::engine::catalog::ConfigEntry;
-use crate::engine::coordinator::share_fetches::{Begun, SessionRequest, SessionView};
+use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
 use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{Acquired, Allowance, Offer, ShareGroup, ShareHeartbeat, Ticket};
+use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareReply, StateQuery};

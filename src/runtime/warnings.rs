@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::engine::coordinator::LimitKind;
+use crate::engine::coordinator::memory::StateKind;
+use crate::engine::coordinator::{LimitKind, ReachedLimit};
 use crate::engine::{Now, PartitionId};
 use crate::store::StoreError;
 
@@ -29,20 +30,41 @@ impl WarningLog {
         }
     }
 
-    /// Explains why a new group or transactional id was refused.
-    pub fn limit_reached(&self, limit: LimitKind, name: &str, now: Now) {
+    /// Explains why the coordinator has refused to keep something.
+    pub fn limit_reached(&self, limit: ReachedLimit, name: &str, now: Now) {
         let what = match limit {
-            LimitKind::Groups => {
+            ReachedLimit::Count(LimitKind::Groups) => {
                 "a new group was refused with POLICY_VIOLATION because groups.max_groups is reached; delete unused \
                  groups or raise the limit"
             }
-            LimitKind::TransactionalIds => {
+            ReachedLimit::Count(LimitKind::TransactionalIds) => {
                 "a new transactional id was refused with POLICY_VIOLATION because transactions.max_ids is reached; \
                  reuse ids, lower transactions.id_expiration_ms or raise the limit"
             }
+            ReachedLimit::Bytes(kind) => return self.state_is_full(kind, name, now),
         };
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(?name, silenced, "{what}");
+        }
+    }
+
+    fn state_is_full(&self, kind: StateKind, name: &str, now: Now) {
+        let what = match kind {
+            StateKind::Topics => "new partitions",
+            StateKind::Groups => "a new group, member or subscription",
+            StateKind::Offsets => "new offsets",
+            StateKind::TransactionalIds => "a new transactional id",
+            StateKind::Acls => "a new ACL",
+            StateKind::OpenTransactions => "more partitions or offsets in open transactions",
+        };
+        if let Some(silenced) = self.admits(what, now) {
+            let name: String = name.chars().take(255).collect();
+            tracing::warn!(
+                ?name,
+                silenced,
+                "memory.state_bytes leaves no room for {what}, so a request was refused with POLICY_VIOLATION; delete \
+                 what is unused, give the broker more memory or raise the limit"
+            );
         }
     }
 

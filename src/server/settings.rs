@@ -49,6 +49,7 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
         transactional_ids: config.transactions.max_ids,
         acls: config.acl.max_acls,
         users: config.sasl.max_users,
+        state_bytes: config.memory.state_bytes,
     }
 }
 

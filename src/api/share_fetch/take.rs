@@ -11,11 +11,10 @@ use tokio::sync::watch;
 
 use crate::api::{Call, Ctx};
 use crate::engine::access::Operation;
-use crate::engine::coordinator::share_fetches::SessionView;
 use crate::engine::coordinator::share_groups::Placement;
 use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
 use crate::engine::group::OffsetReset;
-use crate::engine::group::share::{Acquired, Allowance, Offer, Position, Ticket, bytes_to_send};
+use crate::engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::futures::{first, join_all};
 use crate::runtime::log_reads::{Batches, Portion, ReadRange, Reserved};
@@ -26,6 +25,9 @@ use crate::wire::share::ShareLimits;
 /// The most that is read for one response, unless its first batch is larger. Clients allow 50 MB by default, but
 /// take only 500 records.
 const READ_BYTES: usize = 4 << 20;
+
+/// How often a request reads on without waiting after it has found only markers, gaps and aborted records.
+const MAX_SKIPS: usize = 64;
 
 /// The records that a partition contributes to the response.
 #[derive(Default)]
@@ -94,21 +96,25 @@ impl<'a> Taker<'a> {
         let broker = &self.ctx.broker;
         let mut timeout = pin!(tokio::time::sleep(if may_wait { self.max_wait } else { Duration::ZERO }));
         self.open(&view).await;
+        let mut skips = 0..MAX_SKIPS;
         loop {
-            let placements = self.placements(&view).await;
-            if !placements.is_empty() {
-                view = broker.share_view(self.ticket.clone(), placements).await?;
-            }
-            self.read_and_acquire(&view, turn).await?;
+            view = self.place(view).await?;
+            let has_offered = self.read_and_acquire(&view, turn).await?;
             if !self.results.is_empty() {
+                return Ok(());
+            }
+            if has_offered && skips.next().is_some() {
+                let before = std::mem::replace(&mut view, broker.share_view(self.ticket.clone(), Vec::new()).await?);
+                if view != before {
+                    continue;
+                }
+            }
+            if !self.call.may_wait(self.max_wait) {
                 return Ok(());
             }
             // Without positions, the session has passed to another request, or has no partitions.
             let is_idle = view.positions.is_empty();
-            let has_room = |part: &PartitionId| {
-                let found = view.positions.binary_search_by_key(part, |(part, _)| *part);
-                found.is_ok_and(|at| matches!(view.positions.get(at), Some((_, Position::At(_)))))
-            };
+            let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
             let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
             let grown = watched.map(|(_, log)| log.watch.changed()).collect();
             tokio::select! {
@@ -152,6 +158,20 @@ impl<'a> Taker<'a> {
     fn fail(&mut self, part: PartitionId, refusal: Refusal) {
         self.logs.remove(&part);
         self.results.push((part, Err(refusal)));
+    }
+
+    /// Returns the view after the group has got the start offsets that it lacks.
+    async fn place(&mut self, view: SessionView) -> Result<SessionView, Refusal> {
+        let placements = self.placements(&view).await;
+        if placements.is_empty() {
+            return Ok(view);
+        }
+        let view = self.ctx.broker.share_view(self.ticket.clone(), placements.clone()).await?;
+        // Only the limit on memory leaves a partition without its start offset.
+        for placement in placements.iter().filter(|one| view.position(one.part) == Some(Position::Unstarted)) {
+            self.fail(placement.part, Refusal::PolicyViolation);
+        }
+        Ok(view)
     }
 
     /// Works out where the group starts in the partitions that it has not read before. It also brings the group back
@@ -220,9 +240,10 @@ impl<'a> Taker<'a> {
         unread
     }
 
-    async fn read_and_acquire(&mut self, view: &SessionView, turn: usize) -> Result<(), Refusal> {
+    /// Returns whether it has offered the coordinator anything.
+    async fn read_and_acquire(&mut self, view: &SessionView, turn: usize) -> Result<bool, Refusal> {
         let mut unread = self.unread(view);
-        let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(()) };
+        let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(false) };
         unread.rotate_left(turn);
         let presence = &self.call.peer.state.presence;
         let reserved = presence.look_after(self.ctx.broker.reads().reserve(self.max_bytes.min(READ_BYTES))).await;
@@ -252,14 +273,14 @@ impl<'a> Taker<'a> {
         }
         drop(reader);
         if offers.is_empty() || presence.is_gone() {
-            return Ok(());
+            return Ok(false);
         }
         let acquired = self.ctx.broker.acquire(self.ticket.clone(), offers, self.allowance).await?;
         for ((part, bytes), acquired) in read.into_iter().zip(acquired).filter(|(_, acquired)| !acquired.is_empty()) {
             let records = bytes.slice(bytes_to_send(&bytes, &acquired));
             self.results.push((part, Ok(Taken { records, acquired })));
         }
-        Ok(())
+        Ok(true)
     }
 }
 
@@ -297,7 +318,13 @@ impl Reader<'_> {
         if next_offset == position {
             return Ok(None);
         }
-        let offer = Offer::of(position..next_offset, from, &bytes, &aborted);
+        let batches = bytes.clone();
+        let describe = move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
+        let offer = if Offer::takes_long(&bytes) {
+            self.ctx.broker.codec_pool().work(move |_| Some(describe())).await.ok_or(Refusal::KafkaStorageError)??
+        } else {
+            describe()?
+        };
         self.records = self.records.saturating_sub(offer.records());
         self.is_first &= bytes.is_empty();
         Ok(Some((offer, self.reserved.bind(bytes))))

@@ -45,6 +45,12 @@ impl Acl {
         Err((Refusal::InvalidRequest, why))
     }
 
+    /// Estimates its memory, with both indexes.
+    pub fn bytes(&self) -> usize {
+        let texts = [&self.name, &self.principal, &self.host];
+        texts.iter().map(|text| text.len().saturating_mul(2)).fold(384, usize::saturating_add)
+    }
+
     /// The type, pattern and name, by which DescribeAcls groups its response (S-874).
     pub fn resource(&self) -> (ResourceType, PatternType, &str) {
         (self.resource_type, self.pattern, &self.name)

@@ -46,6 +46,8 @@ pub struct Access {
     acls: SharedMap<Arc<Acl>, Host>,
     /// The same ACLs, sorted by principal first.
     by_principal: SharedMap<(Arc<str>, Arc<Acl>), Host>,
+    /// The sum of [`Acl::bytes`].
+    acl_bytes: usize,
     /// Every user in here has at least one credential.
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
@@ -83,6 +85,10 @@ impl Access {
 
     pub fn acl_count(&self) -> usize {
         self.acls.len()
+    }
+
+    pub fn acl_bytes(&self) -> usize {
+        self.acl_bytes
     }
 
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
@@ -128,12 +134,18 @@ impl Access {
     }
 
     pub(super) fn insert_acl(&mut self, acl: Arc<Acl>) {
+        if !self.contains(&acl) {
+            self.acl_bytes = self.acl_bytes.saturating_add(acl.bytes());
+        }
         let host = Host::parse(&acl.host).unwrap_or(Host::Name);
         self.by_principal.insert((acl.principal.as_str().into(), Arc::clone(&acl)), host);
         self.acls.insert(acl, host);
     }
 
     pub(super) fn remove_acl(&mut self, acl: &Arc<Acl>) {
+        if self.contains(acl) {
+            self.acl_bytes = self.acl_bytes.saturating_sub(acl.bytes());
+        }
         self.by_principal.remove(&(Arc::from(acl.principal.as_str()), Arc::clone(acl)));
         self.acls.remove(acl);
     }

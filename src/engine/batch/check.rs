@@ -87,7 +87,7 @@ impl Rejection {
 
     /// The batch is valid, but no memory is free to recompress it. The client retries.
     pub fn busy() -> Self {
-        Self::early(Refusal::KafkaStorageError, "too many batches are being recompressed: send it again")
+        Self::early(Refusal::KafkaStorageError, "the recompressed batches exceed memory.unpacking_bytes: send it again")
     }
 
     /// The batch exceeds `max.message.bytes` (T-331, T-341).

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
 use crate::engine::Refusal;
 use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
@@ -36,6 +37,7 @@ impl CoordinatorState {
         if limit > 0 && self.access().acl_count() >= limit {
             return Err((Refusal::PolicyViolation, format!("The limit of {limit} ACLs (acl.max_acls) is reached.")));
         }
+        self.admit(StateKind::Acls, acl.bytes(), &acl.name).map_err(|refusal| (refusal, STATE_IS_FULL.to_owned()))?;
         let acl = Arc::new(acl.clone());
         self.rows.put(RowKey::Acl(Arc::clone(&acl)), Some(RowValue::Acl));
         self.access_mut().insert_acl(acl);

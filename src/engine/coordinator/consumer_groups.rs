@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::groups::GroupEffects;
+use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
-use super::{CoordinatorState, LimitKind};
+use super::CoordinatorState;
 use crate::engine::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
     StepContext,
@@ -32,12 +32,20 @@ impl CoordinatorState {
         let config = GroupConfig { consumer_session_timeout_ms, consumer_heartbeat_interval_ms, ..*config };
         let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, &config, self.step_context(now));
         let Some(step) = step else { return (outcome, GroupEffects::default()) };
-        if self.groups.get(id).is_none()
-            && let Err(refusal) = self.check_limit(LimitKind::Groups, id.as_str())
-        {
-            return refused(refusal, "The broker has as many groups as groups.max_groups allows.");
+        match self.admit_member(id, &step) {
+            Ok(()) => (outcome, self.apply_consumer_step(id, step)),
+            Err(refusal) => refused(refusal, GROUPS_ARE_FULL),
         }
-        (outcome, self.apply_consumer_step(id, step))
+    }
+
+    /// Checks that there is room for what a member's request brings. New topics and partitions also make a group grow,
+    /// but no member has asked for that, so none is refused for it.
+    pub(super) fn admit_member(&mut self, id: &GroupId, step: &ConsumerStep) -> Result<(), Refusal> {
+        let stated = self.consumer_group(id).zip(step.next.consumer());
+        if stated.is_some_and(|(before, after)| after.stated_bytes() <= before.stated_bytes()) {
+            return Ok(());
+        }
+        self.admit_group(id, step.next.bytes())
     }
 
     /// Handles one group of ConsumerGroupDescribe (G-571).

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::memory::{STATE_IS_FULL, StateKind, group_bytes};
 use super::rows::{RowKey, RowValue};
 use crate::engine::catalog::{CatalogError, Change};
 use crate::engine::group::{GroupConfig, GroupOverrides, GroupSettings};
@@ -28,6 +29,10 @@ impl CoordinatorState {
         if before.configs().is_empty() && !is_empty && limit > 0 && self.group_configs.has_at_least(limit) {
             let message = "As many groups have configs as groups.max_groups allows.".to_owned();
             return Err(CatalogError { refusal: Refusal::PolicyViolation, message });
+        }
+        if before.configs().is_empty() && !is_empty {
+            self.admit(StateKind::Groups, group_bytes(id, 0), id.as_str())
+                .map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })?;
         }
         if !validate_only && after != before {
             self.put_group_configs(id, (!is_empty).then_some(after));

@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::rows::{RowKey, RowValue};
-use super::{CoordinatorState, LimitKind};
+use super::CoordinatorState;
 use crate::engine::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
 };
 use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, TopicName};
+
+/// The message for a heartbeat that a limit has refused.
+pub(super) const GROUPS_ARE_FULL: &str = "The broker has reached groups.max_groups or memory.state_bytes.";
 
 /// The replies to send and the departures to log once a group's step is stored.
 #[derive(Debug, Default)]
@@ -66,37 +69,44 @@ impl CoordinatorState {
             let refused = JoinReply::refused(Refusal::InvalidGroupId, join.member.clone());
             return GroupEffects::reply(reply, refused);
         }
-        match self.groups.get(id) {
-            Some(AnyGroup::Classic(group)) => {
-                let step = group.join(join, reply, config, now);
-                self.apply_step(id, step)
-            }
+        let admitted = match self.groups.get(id) {
+            Some(AnyGroup::Classic(group)) => self.admit_step(id, group.join(join, reply, config, now)),
             Some(AnyGroup::Consumer(group)) => match group.vacated(now) {
-                Some(classic) => self.join_vacated(id, classic.join(join, reply, config, now)),
-                None => self.apply_consumer_step(id, group.join(join, reply, config, self.step_context(now))),
+                Some(classic) => {
+                    let step = classic.join(join, reply, config, now);
+                    self.admit_group(id, step.next.bytes()).map(|()| self.join_vacated(id, step))
+                }
+                None => {
+                    let step = group.join(join, reply, config, self.step_context(now));
+                    self.admit_member(id, &step).map(|()| self.apply_consumer_step(id, step))
+                }
             },
             Some(AnyGroup::Share(_)) => {
-                GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into()))
+                Ok(GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into())))
             }
             None => match join_unknown(join, reply, config, now) {
-                Ok(step) => match self.check_limit(LimitKind::Groups, id.as_str()) {
-                    Ok(()) => self.apply_step(id, step),
-                    Err(refusal) => GroupEffects::reply(reply, JoinReply::refused(refusal, join.member.clone())),
-                },
-                Err(answer) => GroupEffects::reply(reply, answer),
+                Ok(step) => self.admit_step(id, step),
+                Err(answer) => Ok(GroupEffects::reply(reply, answer)),
             },
-        }
+        };
+        admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, JoinReply::refused(refusal, join.member.clone())))
+    }
+
+    /// Applies a step that brings members, metadata or assignments, if there is room for them.
+    fn admit_step(&mut self, id: &GroupId, step: GroupStep) -> Result<GroupEffects, Refusal> {
+        self.admit_group(id, step.next.bytes()).map(|()| self.apply_step(id, step))
     }
 
     pub fn sync(&mut self, id: &GroupId, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupEffects {
         let unknown = if id.is_empty() { Refusal::InvalidGroupId } else { Refusal::UnknownMemberId };
-        match self.groups.get(id).filter(|_| !id.is_empty()) {
-            Some(AnyGroup::Classic(group)) => self.apply_step(id, group.sync(sync, reply, now)),
+        let admitted = match self.groups.get(id).filter(|_| !id.is_empty()) {
+            Some(AnyGroup::Classic(group)) => self.admit_step(id, group.sync(sync, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.sync(sync, reply, self.step_context(now)))
+                Ok(self.apply_consumer_step(id, group.sync(sync, reply, self.step_context(now))))
             }
-            Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, SyncReply::refused(unknown)),
-        }
+            Some(AnyGroup::Share(_)) | None => Err(unknown),
+        };
+        admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, SyncReply::refused(refusal)))
     }
 
     pub fn heartbeat(&mut self, id: &GroupId, claim: &MemberClaim, reply: ReplyTo, now: Now) -> GroupEffects {
@@ -167,9 +177,7 @@ impl CoordinatorState {
     /// them stays open, and its commit does not restore them.
     pub fn delete_group(&mut self, id: &GroupId) -> Result<(), Refusal> {
         self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?.may_delete()?;
-        for part in self.parts_with_offsets(id) {
-            self.remove_offset(&(id.clone(), part));
-        }
+        self.remove_offsets(self.parts_with_offsets(id).into_iter().map(|part| (id.clone(), part)).collect());
         self.remove_group(id);
         Ok(())
     }
@@ -193,7 +201,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
-        self.check_limit(LimitKind::Groups, id.as_str())?;
+        self.admit_group(id, group.bytes())?;
         self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(group.row().encode())));
         self.groups.put(id.clone(), AnyGroup::Classic(group));
         Ok(())

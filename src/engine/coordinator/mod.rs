@@ -10,6 +10,7 @@ mod consumer_groups;
 pub mod describe;
 mod group_configs;
 pub mod groups;
+pub mod memory;
 pub mod offsets;
 mod quotas;
 pub mod recover;
@@ -17,6 +18,8 @@ pub mod reset;
 pub mod rows;
 pub mod share_fetches;
 pub mod share_groups;
+mod share_ranges;
+mod share_wakeups;
 mod subscriptions;
 pub mod topics;
 pub mod transactions;
@@ -28,12 +31,14 @@ use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::engine::group::share::{SessionKey, ShareSession, Window};
 use crate::engine::group::{AnyGroup, GroupOverrides};
-use crate::engine::layered::Layered;
+use crate::engine::layered::{Layered, RowChange};
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
 use clients::LastClient;
+use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
+use share_wakeups::Wakeups;
 use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
 
 /// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
@@ -53,7 +58,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Group membership | [`groups`], `consumer_groups` |
-/// | Share groups | [`share_groups`], [`share_fetches`] |
+/// | Share groups | [`share_groups`], [`share_fetches`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
@@ -63,6 +68,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Wiping the broker between tests | [`reset`] |
 /// | Views for operators | [`describe`] |
 /// | Which client uses an id | [`clients`] |
+/// | The memory that the state takes | [`memory`] |
 /// | Startup | [`recover`] |
 /// | Commit and discard, limits, timers | this file |
 #[derive(Debug, Default)]
@@ -79,12 +85,15 @@ pub struct CoordinatorState {
     offsets: Layered<OffsetKey, StoredOffset>,
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
+    /// The keys of the committed `offsets` and `windows`, by partition.
+    by_part: BTreeSet<(PartitionId, GroupId)>,
     masks: Layered<OffsetKey, OffsetMask>,
     pub(crate) groups: Layered<GroupId, AnyGroup>,
     group_configs: Layered<GroupId, Arc<GroupOverrides>>,
     windows: Layered<OffsetKey, Window>,
-    /// The sum of [`Window::fragments`].
-    fragments: Layered<(), usize>,
+    /// The sum of [`Window::fragments`] for each group, and under `None` for all.
+    fragments: Layered<Option<GroupId>, usize>,
+    wakeups: Wakeups,
     share_sessions: Layered<SessionKey, ShareSession>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,
@@ -97,7 +106,10 @@ pub struct CoordinatorState {
     /// Counts the commits that changed `catalog` or `access`, so that a group can tell when to look at them again.
     revision: u64,
     limits: CoordinatorLimits,
-    reached_limit: Option<(LimitKind, String)>,
+    usage: Usage,
+    /// The growth that this turn's steps were allowed.
+    admitted: Usage,
+    reached_limit: Option<(ReachedLimit, String)>,
     next_order: u64,
     rows: Rows,
     deadlines: BTreeSet<(i64, Timer)>,
@@ -129,6 +141,7 @@ pub struct CoordinatorLimits {
     pub acls: usize,
     /// Users with a credential.
     pub users: usize,
+    pub state_bytes: usize,
 }
 
 /// A limit whose Kafka response has no field for an error message, so the log has to explain the refusal.
@@ -136,6 +149,13 @@ pub struct CoordinatorLimits {
 pub enum LimitKind {
     Groups,
     TransactionalIds,
+}
+
+/// The limit that has refused a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReachedLimit {
+    Count(LimitKind),
+    Bytes(StateKind),
 }
 
 impl CoordinatorState {
@@ -169,8 +189,11 @@ impl CoordinatorState {
     /// Makes this turn's changes permanent and updates the timers. The rows must have been stored.
     pub fn commit(&mut self) {
         self.rows.clear();
+        self.admitted = Usage::default();
         for change in self.txns.commit() {
-            let at = self.txns.get(&change.key).and_then(Txn::deadline_mono_ms);
+            let txn = self.txns.get(&change.key);
+            self.usage.change_txn(&change.key, change.before.as_ref(), txn);
+            let at = txn.and_then(Txn::deadline_mono_ms);
             let was_open = change.before.as_ref().and_then(Txn::deadline_mono_ms).is_some();
             self.open_count = self.open_count.saturating_add(at.is_some().into()).saturating_sub(was_open.into());
             self.set_deadline(Timer::Txn(change.key), at);
@@ -179,21 +202,12 @@ impl CoordinatorState {
             let at = self.pending_markers.get(&change.key).and_then(PendingMarkers::deadline_mono_ms);
             self.set_deadline(Timer::Markers(change.key), at);
         }
-        for change in self.groups.commit() {
-            let at = self.groups.get(&change.key).and_then(AnyGroup::deadline);
-            self.set_deadline(Timer::Group(change.key), at);
-        }
-        for change in self.windows.commit() {
-            let at = self.windows.get(&change.key).and_then(Window::deadline);
-            self.set_deadline(Timer::Locks(change.key), at);
-        }
-        self.group_configs.commit();
-        self.fragments.commit();
         self.share_sessions.commit();
+        self.commit_groups();
+        self.commit_offsets_and_windows();
         self.owners.commit();
         self.clients.commit();
         self.completing.commit();
-        self.offsets.commit();
         self.pending.commit();
         self.masks.commit();
         self.parts.commit();
@@ -210,9 +224,56 @@ impl CoordinatorState {
         }
     }
 
+    fn commit_groups(&mut self) {
+        for RowChange { key: id, before, exists } in self.groups.commit() {
+            let group = self.groups.get(&id);
+            let [old, new] = [before.as_ref(), group].map(|group| group.map_or(0, |group| group_bytes(&id, group.bytes())));
+            self.usage.change(StateKind::Groups, old, new);
+            let at = group.and_then(AnyGroup::deadline);
+            if before.is_none() || !exists || before.as_ref().map(AnyGroup::group_type) != group.map(AnyGroup::group_type) {
+                self.note_for_wakeups(&id, None);
+            }
+            self.set_deadline(Timer::Group(id), at);
+        }
+        for RowChange { key: id, before, exists } in self.group_configs.commit() {
+            let [old, new] = [before.is_some(), exists].map(|exists| if exists { group_bytes(&id, 0) } else { 0 });
+            self.usage.change(StateKind::Groups, old, new);
+            self.note_for_wakeups(&id, None);
+        }
+    }
+
+    fn commit_offsets_and_windows(&mut self) {
+        let mut added_or_removed = Vec::new();
+        for RowChange { key, before, exists } in self.offsets.commit() {
+            let sizes = [before.as_ref(), self.offsets.get(&key)];
+            let [old, new] = sizes.map(|stored| stored.map_or(0, |stored| offset_bytes(&key.0, &stored.position)));
+            self.usage.change(StateKind::Offsets, old, new);
+            added_or_removed.extend((before.is_some() != exists).then_some(key));
+        }
+        for RowChange { key, before, exists } in self.windows.commit() {
+            let [old, new] = [before.is_some(), exists].map(|exists| if exists { window_bytes(&key.0) } else { 0 });
+            self.usage.change(StateKind::Offsets, old, new);
+            self.note_for_wakeups(&key.0, Some(key.1));
+            added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
+            let at = self.windows.get(&key).and_then(Window::deadline);
+            self.set_deadline(Timer::Locks(key), at);
+        }
+        for key in added_or_removed {
+            if self.offsets.get(&key).is_some() || self.windows.get(&key).is_some() {
+                self.by_part.insert((key.1, key.0));
+            } else {
+                self.by_part.remove(&(key.1, key.0));
+            }
+        }
+        if self.fragments.commit().iter().any(|change| change.before > Some(self.fragments_of(&change.key))) {
+            self.note_free_ranges();
+        }
+    }
+
     /// Drops this turn's changes after the store refused them. Numbers taken from `next_order` stay unused.
     pub fn discard(&mut self) {
         self.rows.clear();
+        self.admitted = Usage::default();
         self.txns.discard();
         self.pending_markers.discard();
         self.groups.discard();
@@ -239,7 +300,7 @@ impl CoordinatorState {
     }
 
     /// Returns the limit that refused the last step, if one did, and the name that was refused.
-    pub fn take_reached_limit(&mut self) -> Option<(LimitKind, String)> {
+    pub fn take_reached_limit(&mut self) -> Option<(ReachedLimit, String)> {
         self.reached_limit.take()
     }
 
@@ -251,7 +312,7 @@ impl CoordinatorState {
             LimitKind::TransactionalIds => transactional_ids > 0 && self.txns.has_at_least(transactional_ids),
         };
         if reached {
-            self.reached_limit = Some((limit, name.to_owned()));
+            self.reached_limit = Some((ReachedLimit::Count(limit), name.to_owned()));
             return Err(Refusal::PolicyViolation);
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! A commit decision stores its offsets at once, but consumers see the old ones until the markers are written.
 //! Otherwise a consumer could resume from a position whose output is not visible yet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::CoordinatorState;
 use super::groups::GroupTopics;
@@ -90,7 +90,7 @@ impl CoordinatorState {
     /// Handles OffsetCommit: checks the member and stores the offsets in one step.
     ///
     /// # Errors
-    /// O-606, O-607, O-610, or `PolicyViolation` for a new group at the limit. Nothing is committed then.
+    /// O-606, O-607, O-610, or `PolicyViolation` at a limit. Nothing is committed then.
     pub fn commit_offsets(
         &mut self,
         id: &GroupId,
@@ -100,15 +100,20 @@ impl CoordinatorState {
         now: Now,
     ) -> Result<(), Refusal> {
         match self.groups.get(id) {
-            Some(AnyGroup::Consumer(group)) => group.may_commit(claim, offsets.iter().map(|(part, _)| *part))?,
+            Some(AnyGroup::Consumer(group)) => {
+                group.may_commit(claim, offsets.iter().map(|(part, _)| *part))?;
+                self.admit_offsets(id, offsets)?;
+            }
             Some(AnyGroup::Classic(group)) => {
                 group.may_commit(claim)?;
                 let step = group.record_commit(claim, now);
+                self.admit_offsets(id, offsets)?;
                 self.apply_step(id, step);
             }
             Some(AnyGroup::Share(_)) => return Err(Refusal::GroupIdNotFound),
             None => {
                 let group = commit_to_unknown(claim, false, now)?;
+                self.admit_offsets(id, offsets)?;
                 self.create_group(id, group)?;
             }
         }
@@ -281,9 +286,8 @@ impl CoordinatorState {
                 if subscription.covers(&topic.name) { Err(Refusal::GroupSubscribedToTopic) } else { Ok(()) }
             })
             .collect();
-        for (part, _) in parts.iter().zip(&results).filter(|(_, check)| check.is_ok()) {
-            self.remove_offset(&(id.clone(), *part));
-        }
+        let allowed = parts.iter().zip(&results).filter(|(_, check)| check.is_ok());
+        self.remove_offsets(allowed.map(|(part, _)| (id.clone(), *part)).collect());
         Ok(results)
     }
 
@@ -291,9 +295,7 @@ impl CoordinatorState {
     pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
         let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         for id in ids {
-            for part in self.expired_offsets(&id, retention_ms, now) {
-                self.remove_offset(&(id.clone(), part));
-            }
+            self.remove_offsets(self.expired_offsets(&id, retention_ms, now));
             self.expire_windows(&id, retention_ms, now);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
             if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
@@ -302,26 +304,30 @@ impl CoordinatorState {
         }
     }
 
-    fn expired_offsets(&self, id: &GroupId, retention_ms: i64, now: Now) -> Vec<PartitionId> {
+    fn expired_offsets(&self, id: &GroupId, retention_ms: i64, now: Now) -> Vec<OffsetKey> {
         let Some(group) = self.groups.get(id) else { return Vec::new() };
         let old = self.stored_offsets(id).filter(|(part, committed)| {
             let Some((topic, _)) = self.catalog().part(*part) else { return true };
             let age = OffsetAge { committed_ms: committed.at_wall_ms, expires_ms: committed.expires_wall_ms };
             group.is_offset_expired(&topic.name, age, retention_ms, now) && !self.is_pending(&(id.clone(), *part))
         });
-        old.map(|(part, _)| part).collect()
+        old.map(|(part, _)| (id.clone(), part)).collect()
     }
 
-    /// Deletes an offset, including values that are staged (T-824) or decided but not visible yet.
-    pub fn remove_offset(&mut self, key: &OffsetKey) {
-        self.offsets.remove(key.clone());
-        if let Some(mask) = self.masks.get(key).cloned() {
-            let deleted_at = Some(self.next_order());
-            self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
+    /// Deletes offsets, including values that are staged (T-824) or decided but not visible yet.
+    pub fn remove_offsets(&mut self, keys: Vec<OffsetKey>) {
+        let mut pending = BTreeSet::new();
+        for key in keys {
+            if let Some(mask) = self.masks.get(&key).cloned() {
+                let deleted_at = Some(self.next_order());
+                self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
+            }
+            self.rows.put(RowKey::Offset(key.0.clone(), key.1), None);
+            pending.extend(self.is_pending(&key).then(|| key.clone()));
+            self.offsets.remove(key);
         }
-        self.rows.put(RowKey::Offset(key.0.clone(), key.1), None);
-        if self.pending.get(key).is_some() {
-            self.unstage_key(key);
+        if !pending.is_empty() {
+            self.unstage_keys(&pending);
         }
     }
 }

@@ -117,6 +117,7 @@ impl CoordinatorState {
     fn load_txns(&mut self, mut txns: Vec<(TransactionalId, Txn)>, now: Now) {
         self.owners = txns.iter().map(|(id, txn)| (txn.producer.id, id.clone())).collect();
         for (id, txn) in &mut txns {
+            self.usage.change_txn(id, None, Some(txn));
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
             ongoing.since_mono_ms = now.mono_ms;
             self.advance_order_past(ongoing.number);

@@ -3,13 +3,15 @@
 //! The coordinator reads no log. A ShareFetch asks for its session's positions, reads there, and then offers the batches
 //! that it found. It may send only the records that [`CoordinatorState::acquire`] has locked for it.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
+use super::share_ranges::Growth;
 use crate::engine::group::share::{
-    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, ShareSession, Tally, Ticket, Window,
+    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, SessionView, ShareSession, Tally, Ticket, Window,
 };
 use crate::engine::group::{GroupConfig, GroupSettings};
 use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo};
@@ -39,17 +41,10 @@ pub struct Begun {
     pub view: SessionView,
 }
 
-/// Where a session can look for records.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SessionView {
-    pub settings: GroupSettings,
-    pub positions: Vec<(PartitionId, Position)>,
-}
-
 /// What is to be done once a step is stored.
 #[derive(Debug, Default)]
 pub struct ShareEffects {
-    /// The parked requests that must look at their session again.
+    /// The parked requests that have lost their session, or whose view was out of date when they arrived.
     pub woken: Vec<ReplyTo>,
     pub tallies: Vec<(OffsetKey, Tally)>,
 }
@@ -88,7 +83,7 @@ impl CoordinatorState {
             self.end_session(key, turn);
         }
         if let Some(mut next) = next {
-            turn.effects.woken.extend(next.parked.take());
+            turn.effects.woken.extend(next.parked.take().map(|parked| parked.to));
             self.share_sessions.put(key.clone(), next);
         }
         let ticket = Ticket { key: key.clone(), number: ticket };
@@ -123,7 +118,7 @@ impl CoordinatorState {
         let key = (group.clone(), part);
         let mut window = self.windows.get(&key).ok_or(Refusal::InvalidRecordState)?.clone();
         let tally = window.acknowledge(batches, member, &self.group_settings(group, turn.broker), turn.now)?;
-        if !self.has_room_for(&key, &window) {
+        if !self.has_room(&key, window.fragments(), Growth::Acknowledgment) {
             return Err(Refusal::KafkaStorageError);
         }
         self.finish_deliveries(key, window, tally, turn);
@@ -140,23 +135,8 @@ impl CoordinatorState {
     }
 
     fn finish_deliveries(&mut self, key: OffsetKey, window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
-        let settings = self.group_settings(&key.0, turn.broker);
-        let before = self.position(&key, &settings);
-        if window.position(&settings) != before {
-            self.wake_sessions(&key, turn);
-        }
         turn.effects.tallies.push((key.clone(), tally));
         self.store_window(key, window, turn.now);
-    }
-
-    fn wake_sessions(&mut self, (group, part): &OffsetKey, turn: &mut ShareTurn<'_>) {
-        let sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == *group);
-        let waiting = sessions.filter(|(_, it)| it.parked.is_some() && it.parts.binary_search(part).is_ok());
-        let waiting: Vec<_> = waiting.map(|(key, session)| (key.clone(), session.clone())).collect();
-        for (key, mut session) in waiting {
-            turn.effects.woken.extend(session.parked.take());
-            self.share_sessions.put(key, session);
-        }
     }
 
     /// Ends the sessions that a closed connection had opened. It writes no row, so it cannot be refused.
@@ -170,7 +150,7 @@ impl CoordinatorState {
     /// The session's locks become due, and their timer takes the records back.
     fn end_session(&mut self, key: &SessionKey, turn: &mut ShareTurn<'_>) {
         let Some(session) = self.share_sessions.get(key) else { return };
-        turn.effects.woken.extend(session.parked);
+        turn.effects.woken.extend(session.parked.as_ref().map(|parked| parked.to));
         self.share_sessions.remove(key.clone());
         let (group, member) = key;
         let locked = self.windows_of(group).filter(|(_, window)| window.has_locks_of(member));
@@ -180,7 +160,7 @@ impl CoordinatorState {
         }
     }
 
-    fn session_of(&self, ticket: &Ticket) -> Option<&ShareSession> {
+    pub(super) fn session_of(&self, ticket: &Ticket) -> Option<&ShareSession> {
         self.share_sessions.get(&ticket.key).filter(|session| session.ticket == ticket.number)
     }
 
@@ -196,21 +176,10 @@ impl CoordinatorState {
 
     pub(super) fn position(&self, key: &OffsetKey, settings: &GroupSettings) -> Position {
         match self.windows.get(key) {
+            Some(window) if self.is_cramped(key, window) => Position::Blocked,
             Some(window) => window.position(settings),
             None if self.share_group(&key.0).is_ok() => Position::Unstarted,
             None => Position::Blocked,
-        }
-    }
-
-    /// Parks a ShareFetch until acknowledgments or timeouts change one of its positions. It is woken at once if the view
-    /// is no longer the one that it has `seen`.
-    pub fn park_share_fetch(&mut self, ticket: &Ticket, seen: &SessionView, to: ReplyTo, turn: &mut ShareTurn<'_>) {
-        match self.session_of(ticket).filter(|_| self.session_view(ticket, turn.broker) == *seen).cloned() {
-            Some(mut session) => {
-                turn.effects.woken.extend(session.parked.replace(to));
-                self.share_sessions.put(ticket.key.clone(), session);
-            }
-            None => turn.effects.woken.push(to),
         }
     }
 
@@ -226,12 +195,22 @@ impl CoordinatorState {
         let (settings, has_session) = (self.group_settings(group, turn.broker), self.session_of(ticket).is_some());
         let acquire = |(part, offer): &(PartitionId, Offer)| {
             let key = (group.clone(), *part);
-            let Some(mut window) = self.windows.get(&key).filter(|_| has_session).cloned() else { return Vec::new() };
-            let start = window.start();
-            let acquired = window.acquire(offer, member, &mut allowance, &settings, turn.now);
-            if !self.has_room_for(&key, &window) {
-                return Vec::new();
-            }
+            let Some(known) = self.windows.get(&key).filter(|_| has_session) else { return Vec::new() };
+            let (start, mut offer) = (known.start(), Cow::Borrowed(offer));
+            let (window, acquired) = loop {
+                let (mut window, mut left) = (known.clone(), allowance);
+                let acquired = window.acquire(&offer, member, &mut left, &settings, turn.now);
+                let is_least = offer.batches.len() <= 1;
+                // A window can shrink only by having its records delivered, so one without locks always gets a batch.
+                if self.has_room(&key, window.fragments(), Growth::Fetch) || is_least && known.deadline().is_none() {
+                    allowance = left;
+                    break (window, acquired);
+                } else if is_least {
+                    return Vec::new();
+                }
+                let half = offer.batches.len() / 2;
+                offer = Cow::Owned(offer.into_owned().first(half));
+            };
             if window.start() == start {
                 self.put_window(key, Some(window));
             } else {

@@ -2,23 +2,17 @@
 //!
 //! A share group has no row of its own. It exists while it has members or a window, and so after a restart only then.
 
-use super::groups::GroupEffects;
+use super::groups::{GROUPS_ARE_FULL, GroupEffects};
+use super::memory::{StateKind, window_bytes};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use super::{CoordinatorState, LimitKind};
+use super::CoordinatorState;
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{
     Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, is_valid_id,
 };
 use crate::engine::group::{AnyGroup, GroupConfig};
 use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
-
-/// All windows together may have this many [fragments](Window::fragments), times `share_limit_factor`. Each takes about
-/// 100 bytes.
-const FRAGMENTS: usize = 1 << 15;
-/// `share_limit_factor` is `groups.max_groups` divided by this, which is the default of a broker with 64 MiB.
-const GROUPS_PER_FACTOR: usize = 1 << 14;
-const MAX_FACTOR: usize = 8;
 
 /// How far a share group has come in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,14 +48,9 @@ impl CoordinatorState {
             Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_)) => {
                 return Err(HeartbeatError::new(Refusal::GroupIdNotFound, "A group of another type has this id."));
             }
-            None => {
-                let answered = ShareGroup::new(now).heartbeat(request, context)?;
-                let full = "The broker has as many groups as groups.max_groups allows.";
-                self.check_limit(LimitKind::Groups, id.as_str())
-                    .map_err(|refusal| HeartbeatError::new(refusal, full))?;
-                answered
-            }
+            None => ShareGroup::new(now).heartbeat(request, context)?,
         };
+        self.admit_group(id, step.next.bytes()).map_err(|refusal| HeartbeatError::new(refusal, GROUPS_ARE_FULL))?;
         Ok((reply, self.apply_share_step(id, step)))
     }
 
@@ -90,27 +79,35 @@ impl CoordinatorState {
         starts: &[(PartitionId, Offset)],
         now: Now,
     ) -> Result<(), Refusal> {
-        if self.groups.get(id).is_none() {
-            if !is_valid_id(id.as_str()) {
-                return Err(Refusal::InvalidGroupId);
-            }
-            self.check_limit(LimitKind::Groups, id.as_str())?;
+        let is_new = self.groups.get(id).is_none();
+        if !is_new {
+            self.check_vacant(id)?;
+        } else if !is_valid_id(id.as_str()) {
+            return Err(Refusal::InvalidGroupId);
+        }
+        let added = starts.iter().filter(|(part, _)| self.windows.get(&(id.clone(), *part)).is_none()).count();
+        self.admit(StateKind::Offsets, added.saturating_mul(window_bytes(id)), id.as_str())?;
+        if is_new {
+            self.admit_group(id, 0)?;
             self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
         }
-        self.check_vacant(id)?;
         for (part, start) in starts {
             self.store_window((id.clone(), *part), Window::starting_at(*start), now);
         }
         Ok(())
     }
 
-    /// Moves the group to where a ShareFetch has found that it must continue, unless another one has come first.
+    /// Moves the group to where a ShareFetch has found that it must continue, unless another one has come first. A
+    /// partition for which there is no memory stays without a start offset.
     pub fn place_windows(&mut self, id: &GroupId, placements: &[Placement], broker: &GroupConfig, now: Now) {
         let settings = self.group_settings(id, broker);
         for Placement { part, seen, offset } in placements {
             let key = (id.clone(), *part);
             if self.position(&key, &settings) == *seen {
                 let known = self.windows.get(&key).map(|window| window.cut_at(*offset));
+                if known.is_none() && self.admit(StateKind::Offsets, window_bytes(id), id.as_str()).is_err() {
+                    continue;
+                }
                 self.store_window(key, known.unwrap_or_else(|| Window::starting_at(*offset)), now);
             }
         }
@@ -145,39 +142,6 @@ impl CoordinatorState {
             self.rows.put(RowKey::Window(key.0.clone(), key.1), None);
             self.put_window(key, None);
         }
-    }
-
-    /// Replaces or removes a window in memory.
-    pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<Window>) {
-        let others = self.fragments_beside(&key);
-        self.fragments.put((), others.saturating_add(window.as_ref().map_or(0, Window::fragments)));
-        match window {
-            Some(window) => self.windows.put(key, window),
-            None => self.windows.remove(key),
-        }
-    }
-
-    /// Whether `next` may replace the window. One that does not grow always may. A window without locks may go a quarter
-    /// beyond the limit, because it can shrink only by having its records delivered.
-    pub(super) fn has_room_for(&self, key: &OffsetKey, next: &Window) -> bool {
-        let all = self.fragments.get(&()).copied().unwrap_or(0);
-        let limit = FRAGMENTS.saturating_mul(self.share_limit_factor());
-        let has_locks = self.windows.get(key).and_then(Window::deadline).is_some();
-        let limit = if has_locks { limit } else { limit.saturating_add(limit.div_euclid(4)) };
-        self.fragments_beside(key).saturating_add(next.fragments()) <= all.max(limit)
-    }
-
-    /// The factor for the limits of share groups. It grows with `groups.max_groups`, and so with the available memory.
-    pub(super) fn share_limit_factor(&self) -> usize {
-        match self.limits.groups {
-            0 => MAX_FACTOR,
-            groups => groups.div_euclid(GROUPS_PER_FACTOR).clamp(1, MAX_FACTOR),
-        }
-    }
-
-    fn fragments_beside(&self, key: &OffsetKey) -> usize {
-        let own = self.windows.get(key).map_or(0, Window::fragments);
-        self.fragments.get(&()).map_or(0, |all| all.saturating_sub(own))
     }
 
     /// Removes the windows of a group that has had no members and no progress for the retention of offsets (G-708).

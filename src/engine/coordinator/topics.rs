@@ -1,5 +1,6 @@
 //! Creates, grows, reconfigures and deletes topics, and keeps the rows of their partitions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
@@ -7,8 +8,7 @@ use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
 use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
 use crate::engine::log::incarnations::epoch_by_clock;
-use crate::engine::txn::TxnState;
-use crate::engine::{Now, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
+use crate::engine::{CollectBTree, GroupId, Now, PartitionId, Refusal, TopicId, TopicName};
 
 impl CoordinatorState {
     /// Creates a topic that the catalog has validated. Its partitions get new ids.
@@ -54,33 +54,25 @@ impl CoordinatorState {
         self.next_catalog = Some(Arc::new(self.catalog().with(topic)));
     }
 
-    /// Deletes a topic with its partitions and their committed and staged offsets (T-824, O-645). Open transactions
+    /// Deletes topics with their partitions and their committed and staged offsets (T-824, O-645). Open transactions
     /// still list the partitions. A deleted partition counts as sealed and needs no marker.
-    pub fn delete_topic(&mut self, topic: &Topic) {
-        for part in &topic.parts {
-            self.remove_part(*part);
+    pub fn delete_topics(&mut self, topics: &[Arc<Topic>]) {
+        let gone: BTreeSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect_btree();
+        let of_part = |part: &PartitionId| {
+            let (part, from) = (*part, self.by_part.range((*part, GroupId::from(""))..));
+            from.take_while(move |key| key.0 == part).map(|(part, group)| (group.clone(), *part))
+        };
+        let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
+        let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
+        let mut keys: Vec<OffsetKey> = gone.iter().flat_map(of_part).chain(unindexed.cloned()).collect();
+        keys.iter().for_each(|key| self.remove_window(key.clone()));
+        keys.retain(|key| self.offsets.get(key).is_some() || self.is_pending(key));
+        self.remove_offsets(keys);
+        gone.into_iter().for_each(|part| self.remove_part(part));
+        for topic in topics {
+            self.rows.put(RowKey::Topic(topic.id), None);
+            self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
         }
-        let gone = |part: &PartitionId| topic.parts.contains(part);
-        let offsets: Vec<OffsetKey> = self.offset_keys(gone);
-        for key in offsets {
-            self.remove_offset(&key);
-        }
-        let windows: Vec<OffsetKey> =
-            self.windows.iter().map(|(key, _)| key).filter(|key| gone(&key.1)).cloned().collect();
-        windows.into_iter().for_each(|key| self.remove_window(key));
-        let staging: Vec<(TransactionalId, OffsetKey)> = (self.txns.iter())
-            .filter_map(|(id, txn)| match &txn.state {
-                TxnState::Ongoing(ongoing) => Some((id, ongoing)),
-                TxnState::Empty | TxnState::Ended { .. } => None,
-            })
-            .flat_map(|(id, ongoing)| ongoing.staged.keys().map(move |key| (id.clone(), key.clone())))
-            .filter(|(_, key)| gone(&key.1))
-            .collect();
-        for (_, key) in staging {
-            self.unstage_key(&key);
-        }
-        self.rows.put(RowKey::Topic(topic.id), None);
-        self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
     }
 
     /// Raises the leader epoch of the topics that are created from now on. This follows a deletion, so that a consumer

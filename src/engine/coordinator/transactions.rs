@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK, Timer};
@@ -66,6 +67,7 @@ impl CoordinatorState {
         let before = self.txns.get(id).cloned();
         if before.is_none() {
             self.check_limit(LimitKind::TransactionalIds, id.as_str())?;
+            self.admit(StateKind::TransactionalIds, id_bytes(id), id.as_str())?;
         }
         let needs_fresh = before.as_ref().is_none_or(|txn| txn.producer.epoch >= LAST_EPOCH);
         let fresh = if needs_fresh { self.id_counters().next_producer_id } else { -1 };
@@ -137,6 +139,8 @@ impl CoordinatorState {
         let existing: BTreeSet<PartitionId> = txn.ongoing().map(|ongoing| (*ongoing.parts).clone()).unwrap_or_default();
         let fresh_number = self.next_order();
         let next = txn.add(producer, addition, fresh_number, now)?;
+        let growth = next.as_ref().map_or(0, |next| open_bytes(id, next).saturating_sub(open_bytes(id, &txn)));
+        self.admit(StateKind::OpenTransactions, growth, id.as_str())?;
         let number = next.as_ref().unwrap_or(&txn).ongoing().map_or(0, |ongoing| ongoing.number);
         let parts: Vec<PartitionId> = match addition {
             Addition::Parts(parts) => parts.difference(&existing).copied().collect(),
@@ -172,7 +176,7 @@ impl CoordinatorState {
     /// no rebalance can come in between (T-241 rows 8 to 11).
     ///
     /// # Errors
-    /// T-242, T-244, or `PolicyViolation` for a new group at the limit. Nothing is staged then.
+    /// T-242, T-244, or `PolicyViolation` at a limit. Nothing is staged then.
     pub fn stage_for_group(
         &mut self,
         claimed: TxnClaim<'_>,
@@ -182,13 +186,14 @@ impl CoordinatorState {
         now: Now,
     ) -> Result<(), Refusal> {
         self.may_stage(claimed, group_id)?;
-        match self.groups.get(group_id) {
-            Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part))?,
-            None => {
-                let group = commit_to_unknown(claim, false, now)?;
-                self.create_group(group_id, group)?;
-            }
-        }
+        let new = match self.groups.get(group_id) {
+            Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part)).map(|()| None)?,
+            None => Some(commit_to_unknown(claim, false, now)?),
+        };
+        let staged = offsets.iter().map(|(_, position)| staged_bytes(claimed.id, group_id, position));
+        self.admit(StateKind::OpenTransactions, staged.fold(0, usize::saturating_add), claimed.id.as_str())?;
+        self.admit_offsets(group_id, &offsets)?;
+        new.map_or(Ok(()), |group| self.create_group(group_id, group))?;
         self.stage_offsets(claimed, group_id, offsets, now)
     }
 
@@ -231,19 +236,16 @@ impl CoordinatorState {
         Ok(())
     }
 
-    /// Removes one staged offset from every open transaction (T-824).
-    pub(super) fn unstage_key(&mut self, key: &OffsetKey) {
-        let staging: Vec<(TransactionalId, Txn)> = (self.txns.iter())
-            .filter(|(_, txn)| txn.ongoing().is_some_and(|ongoing| ongoing.staged.contains_key(key)))
-            .map(|(id, txn)| (id.clone(), txn.clone()))
-            .collect();
-        for (id, mut txn) in staging {
-            if let TxnState::Ongoing(ongoing) = &mut txn.state {
-                Arc::make_mut(&mut ongoing.staged).remove(key);
+    /// Removes these staged offsets from every open transaction (T-824).
+    pub(super) fn unstage_keys(&mut self, keys: &BTreeSet<OffsetKey>) {
+        let staging = self.open_transactions().filter(|(_, _, open)| open.staged.keys().any(|key| keys.contains(key)));
+        for (id, mut txn) in staging.map(|(id, txn, _)| (id.clone(), txn.clone())).collect::<Vec<_>>() {
+            let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
+            for (key, _) in Arc::make_mut(&mut ongoing.staged).extract_if(.., |key, _| keys.contains(key)) {
+                self.drop_pending(&key);
+                self.rows.put(RowKey::Pending(id.clone(), key.0, key.1), None);
             }
-            self.rows.put(RowKey::Pending(id.clone(), key.0.clone(), key.1), None);
             self.txns.put(id, txn);
-            self.drop_pending(key);
         }
     }
 

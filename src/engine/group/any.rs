@@ -52,6 +52,11 @@ impl AnyGroup {
         }
     }
 
+    /// Estimates the memory of its members.
+    pub fn bytes(&self) -> usize {
+        of_any!(self, group => group.bytes())
+    }
+
     pub fn consumer(&self) -> Option<&ConsumerGroup> {
         match self {
             Self::Classic(_) | Self::Share(_) => None,

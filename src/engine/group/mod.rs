@@ -83,6 +83,8 @@ pub struct Group {
     pending: Arc<BTreeMap<MemberId, i64>>,
     state: State,
     row: Arc<GroupRow>,
+    /// The memory of the members in `row`, which outlive the roster's during a rebalance.
+    row_bytes: usize,
 }
 
 /// The states of G-406.
@@ -185,6 +187,7 @@ impl Group {
             pending: Arc::default(),
             state: State::Empty { since_ms: now.wall_ms },
             row: Arc::new(row),
+            row_bytes: 0,
         }
     }
 
@@ -196,6 +199,12 @@ impl Group {
     /// Whether the group has no members. Issued but unused member ids do not count.
     pub fn is_empty(&self) -> bool {
         self.roster.is_empty()
+    }
+
+    /// Estimates the memory of its members, of the ids that it has issued, and of its protocol type.
+    pub fn bytes(&self) -> usize {
+        let others = self.pending.len().saturating_mul(1 << 10).saturating_add(self.protocol_type.as_deref().map_or(0, str::len));
+        self.roster.bytes().max(self.row_bytes).saturating_add(others)
     }
 
     /// Returns the durable state: the group as it was when it was last Stable or Empty (G-481).
@@ -224,6 +233,7 @@ impl Group {
             RowState::Empty { since_ms } => group.state = State::Empty { since_ms: *since_ms },
             RowState::Stable { leader, protocol, members } => {
                 group.roster = Roster::of(members);
+                group.row_bytes = group.roster.bytes();
                 let elected = Elected { leader: leader.clone(), protocol: Arc::clone(protocol) };
                 group.state = State::Stable(Stable { elected, barrier: SyncBarrier::default() });
                 group.restart_sessions(now);
@@ -321,6 +331,7 @@ impl GroupStep {
         };
         let (generation, protocol_type) = (group.generation, group.protocol_type.clone());
         group.row = Arc::new(GroupRow { generation, protocol_type, state });
+        group.row_bytes = group.roster.bytes();
         self.row_changed = true;
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::{CollectBTree, InstanceId, MemberId};
+use crate::engine::{CollectBTree, InstanceId, MemberId, TopicName};
 
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,9 +31,27 @@ impl Member {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
     }
 
+    /// Estimates its memory. It is rounded up, so that a rebalance seldom makes a member grow.
+    fn bytes(&self) -> usize {
+        let instance = self.instance.as_ref().map_or("", InstanceId::as_str);
+        let own = member_bytes(&[self.id.as_str(), instance, &self.client_id], &self.protocols);
+        own.saturating_add(self.assignment.len().saturating_mul(2)).max(4 << 10).next_power_of_two()
+    }
+
     fn protocol_names(&self) -> BTreeSet<&str> {
         self.protocols.iter().map(|(name, _)| name.as_str()).collect_btree()
     }
+}
+
+/// Estimates the memory of a member of any type of group. Texts count twice, because startup holds their rows too.
+pub(super) fn member_bytes(texts: &[&str], protocols: &[(String, Bytes)]) -> usize {
+    let protocols = protocols.iter().map(|(name, metadata)| name.len().saturating_add(metadata.len()).saturating_add(64));
+    texts.iter().map(|text| text.len()).chain(protocols).fold(512, usize::saturating_add).saturating_mul(2)
+}
+
+/// Estimates the memory of the topic names in a subscription.
+pub(super) fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
+    names.iter().map(|name| name.as_str().len().saturating_add(64)).fold(0, usize::saturating_add).saturating_mul(2)
 }
 
 pub(super) type Members = BTreeMap<MemberId, Arc<Member>>;
@@ -43,12 +61,19 @@ pub(super) type Members = BTreeMap<MemberId, Arc<Member>>;
 pub(super) struct Roster {
     members: Arc<Members>,
     statics: Arc<BTreeMap<InstanceId, MemberId>>,
+    /// The estimated memory of the members.
+    bytes: usize,
 }
 
 impl Roster {
     pub(super) fn of(members: &Arc<Members>) -> Self {
         let holder = |m: &Arc<Member>| m.instance.clone().map(|instance| (instance, m.id.clone()));
-        Self { members: Arc::clone(members), statics: Arc::new(members.values().filter_map(holder).collect_btree()) }
+        let statics = Arc::new(members.values().filter_map(holder).collect_btree());
+        Self { members: Arc::clone(members), statics, bytes: members.values().map(|member| member.bytes()).sum() }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(super) fn shared(&self) -> Arc<Members> {
@@ -90,6 +115,7 @@ impl Roster {
 
     pub(super) fn put(&mut self, member: Member) {
         self.remove(&member.id.clone());
+        self.bytes = self.bytes.saturating_add(member.bytes());
         if let Some(instance) = &member.instance {
             Arc::make_mut(&mut self.statics).insert(instance.clone(), member.id.clone());
         }
@@ -101,6 +127,7 @@ impl Roster {
             return;
         }
         let removed = Arc::make_mut(&mut self.members).remove(id);
+        self.bytes = self.bytes.saturating_sub(removed.as_ref().map_or(0, |member| member.bytes()));
         if let Some(instance) = removed.as_ref().and_then(|m| m.instance.as_ref()) {
             Arc::make_mut(&mut self.statics).remove(instance);
         }
@@ -115,6 +142,7 @@ impl Roster {
                 Arc::make_mut(member).assignment = assignment;
             }
         }
+        self.bytes = self.iter().map(|member| member.bytes()).sum();
     }
 
     /// Returns the longest rebalance timeout of all members (G-416).

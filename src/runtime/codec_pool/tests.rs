@@ -122,6 +122,18 @@ async fn no_request_is_refused_forever() {
     }
 }
 
+#[tokio::test]
+async fn a_request_holds_no_more_than_the_whole_share() {
+    let pool = CodecPool::of(3000);
+    for (batch_bytes, batches, expected) in [(300, 11, 10), (1000, 400, 3), (1, 5000, 3000), (9000, 2, 1)] {
+        let (mut budget, mut held) = (pool.budget(batches), Vec::new());
+        for _ in 0..batches {
+            held.extend(budget.hold(Bytes::from(vec![0; batch_bytes])).await);
+        }
+        assert_eq!((held.len(), budget.is_used_up()), (expected, true), "{batches} of {batch_bytes} bytes");
+    }
+}
+
 /// With little memory fewer jobs run at a time, and a job that needs more fails.
 #[tokio::test]
 async fn codecs_stay_within_the_memory_limit() {

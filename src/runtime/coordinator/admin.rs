@@ -7,6 +7,7 @@ use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, F
 use crate::engine::access::{Access, Acl, CredentialChange, Principal, SaltSecret};
 use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicPlan};
 use crate::engine::coordinator::describe::KafkaTxnState;
+use crate::engine::coordinator::memory::{STATE_IS_FULL, StateKind};
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::group::STATE_NAMES;
 use crate::engine::quota::QuotaChange;
@@ -27,10 +28,11 @@ impl Coordinator {
     pub(super) fn create_topics(&mut self, to: ReplyTo, specs: &[(CreateTopic, TopicId)], effects: &mut Effects) {
         let specs_only: Vec<CreateTopic> = specs.iter().map(|(spec, _)| spec.clone()).collect();
         let planned = self.state.catalog().plan_create(&specs_only, |_| Ok(()), &self.settings.topics);
+        let by_name: BTreeMap<&str, _> = specs.iter().rev().map(|spec| (spec.0.name.as_str(), spec)).collect_btree();
         let mut created = Vec::new();
         let mut results = Vec::with_capacity(planned.len());
         for (name, plan) in planned {
-            results.push(self.create_topic(specs, &name, plan, &mut created));
+            results.push(self.create_topic(by_name.get(name.as_str()).copied(), &name, plan, &mut created));
         }
         if !created.is_empty() {
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { created, ..CatalogChange::default() }));
@@ -40,14 +42,15 @@ impl Coordinator {
 
     fn create_topic(
         &mut self,
-        specs: &[(CreateTopic, TopicId)],
+        spec: Option<&(CreateTopic, TopicId)>,
         name: &str,
         plan: Result<TopicPlan, CatalogError>,
         created: &mut Vec<(PartitionId, PartitionRow)>,
     ) -> CreateResult {
         let result = plan.map_err(|refused| (refused.refusal, refused.message)).and_then(|planned| {
-            let (spec, id) = specs.iter().find(|(spec, _)| spec.name == name).ok_or_else(not_in_request)?;
+            let (spec, id) = spec.ok_or_else(not_in_request)?;
             let partitions = planned.partitions;
+            self.state.admit_partitions(name, partitions).map_err(|refusal| (refusal, STATE_IS_FULL.to_owned()))?;
             if !spec.validate_only {
                 created.extend(self.state.create_topic(*id, name, planned));
             }
@@ -57,28 +60,24 @@ impl Coordinator {
     }
 
     pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], now: Now, effects: &mut Effects) {
-        let mut deleted = Vec::new();
-        let results = keys.iter().map(|key| self.delete_topic(key, &mut deleted)).collect();
-        if !deleted.is_empty() {
+        let mut topics: BTreeMap<TopicId, Arc<Topic>> = BTreeMap::new();
+        let results = keys.iter().map(|key| {
+            let (topic, unknown) = match key {
+                TopicKey::Name(name) => (self.state.deletable(name.as_str())?, Refusal::UnknownTopicOrPartition),
+                TopicKey::Id(id) => (self.state.deletable_by_id(*id)?, Refusal::UnknownTopicId),
+            };
+            let names = (topic.id, topic.name.clone());
+            topics.insert(topic.id, topic).map_or(Ok(names), |_| Err(unknown))
+        });
+        let results = results.collect();
+        let topics: Vec<Arc<Topic>> = topics.into_values().collect();
+        if !topics.is_empty() {
+            self.state.delete_topics(&topics);
             self.state.raise_epoch(self.settings.incarnation, now);
+            let deleted = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { deleted, ..CatalogChange::default() }));
         }
         effects.after_commit.push(AfterCommit::Reply(to, Reply::Deleted(results)));
-    }
-
-    fn delete_topic(
-        &mut self,
-        key: &TopicKey,
-        deleted: &mut Vec<PartitionId>,
-    ) -> Result<(TopicId, TopicName), Refusal> {
-        let topic = match key {
-            TopicKey::Name(name) => self.state.deletable(name.as_str())?,
-            TopicKey::Id(id) => self.state.deletable_by_id(*id)?,
-        };
-        let topic: &Topic = &topic;
-        self.state.delete_topic(topic);
-        deleted.extend(topic.parts.iter().copied());
-        Ok((topic.id, topic.name.clone()))
     }
 
     /// CreatePartitions. Validates the whole request, then grows each topic that passed.
@@ -86,11 +85,14 @@ impl Coordinator {
         let planned = self.state.catalog().plan_grow(specs, &self.settings.topics);
         let mut created = Vec::new();
         let results = planned.into_iter().map(|(name, planned)| {
-            let grown = planned.map(|added| {
+            let grown = planned.and_then(|added| {
+                let admitted = self.state.admit_partitions(&name, added);
+                admitted.map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })?;
                 let topic = self.state.catalog().topic(&name).map(Arc::clone);
                 if let Some(topic) = topic.filter(|_| !validate_only) {
                     created.extend(self.state.grow_topic(&topic, added));
                 }
+                Ok(())
             });
             (name, grown)
         });
@@ -173,6 +175,7 @@ pub(super) fn catalog_changes(effects: &[Effects]) -> Option<CatalogChange> {
         }
     }
     if let Some(CatalogChange { created, deleted, .. }) = &mut all {
+        let deleted: BTreeSet<PartitionId> = deleted.iter().copied().collect_btree();
         created.retain(|(part, _)| !deleted.contains(part));
     }
     all
@@ -322,6 +325,7 @@ impl Coordinator {
                 gauges.oldest_marker_ms = gauges.oldest_marker_ms.max(pending.age_ms(now));
             }
         }
+        gauges.state_bytes = StateKind::ALL.map(|kind| count(self.state.state_bytes(kind)));
         gauges.pending_offsets = count(self.state.pending_offsets());
         for (_, group) in self.state.groups.iter() {
             let gauge = STATE_NAMES.iter().zip(gauges.groups.iter_mut()).find(|(name, _)| **name == group.state_name());

@@ -306,6 +306,8 @@ impl Coordinator {
         if self.stopping {
             self.refuse_waiters(&mut turn);
         }
+        let woken = self.state.wake_share_fetches(&self.settings.groups);
+        turn.held.extend(woken.into_iter().map(|to| Outgoing::Reply(to, Reply::Done)));
         self.ending_this_turn.clear();
         self.send_markers(now, &mut turn);
         self.state.commit();

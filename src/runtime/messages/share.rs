@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::engine::coordinator::share_fetches::{Begun, SessionRequest, SessionView};
+use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
 use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{Acquired, Allowance, Offer, ShareGroup, ShareHeartbeat, Ticket};
+use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
 
 #[derive(Debug, Clone)]

@@ -159,7 +159,8 @@ impl Draft<'_> {
         };
         let (resubscribes, protocol) = (before.subscribed != member.subscribed, member.first_protocol());
         self.renew_session(id, member.session_timeout_ms);
-        self.presence(id).owed = Some(Owed::Sync { until_ms: after(self.context.now, member.rebalance_timeout_ms) });
+        let until_ms = after(self.context.now, member.rebalance_timeout_ms);
+self.group.presences.update(id, |presence| presence.owed = Some(Owed::Sync { until_ms }));
         self.group.put(member);
         if known.is_none() || resubscribes {
             self.raise_epoch();
@@ -192,7 +193,7 @@ impl Draft<'_> {
         if member.epoch != self.group.epoch && member.revoking.is_empty() {
             return Err(self.call_back(&member));
         }
-        self.presence(&member.id).owed = None;
+        self.group.presences.update(&member.id, |presence| presence.owed = None);
         let assignment = member.embedded_assignment(self.context.catalog);
         Ok(SyncReply { refusal: None, protocol_type: Some(Arc::from(CONSUMER)), protocol, assignment })
     }
@@ -214,10 +215,11 @@ impl Draft<'_> {
     /// Asks the member to join again. Its time for that counts from the first such request.
     fn call_back(&mut self, member: &ConsumerMember) -> Refusal {
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
-        let owed = &mut self.presence(&member.id).owed;
-        if !matches!(owed, Some(Owed::Join { .. })) {
-            *owed = Some(Owed::Join { until_ms });
-        }
+        self.group.presences.update(&member.id, |presence| {
+            if !matches!(presence.owed, Some(Owed::Join { .. })) {
+                presence.owed = Some(Owed::Join { until_ms });
+            }
+        });
         Refusal::RebalanceInProgress
     }
 }

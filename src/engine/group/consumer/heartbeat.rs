@@ -190,7 +190,7 @@ impl Draft<'_> {
         let resubscribes = !Arc::ptr_eq(old, new) && (old.names != new.names || old.pattern != new.pattern);
         let may_move = old != new || before.vote() != member.vote() || before.instance != member.instance;
         self.renew_session(id, member.session_timeout_ms);
-        self.presence(id).owed = None;
+        self.group.presences.update(id, |presence| presence.owed = None);
         self.group.put(member);
         if known.is_none() || resubscribes || !self.departures.is_empty() {
             self.raise_epoch();
@@ -253,16 +253,16 @@ impl Draft<'_> {
         let old = if request.epoch == JOIN { Arc::default() } else { Arc::clone(&before.subscribed) };
         let pattern = request.pattern.clone().or_else(|| old.pattern.clone()).filter(|pattern| !pattern.is_empty());
         let revision = self.context.revision;
-        let presence = self.presence(&request.member);
+        let matched_at = self.group.presences.get(&request.member).and_then(|presence| presence.matched_at);
         let fresh = request.matched.as_ref().filter(|matched| Some(&matched.pattern) == pattern.as_ref());
         let none = BTreeSet::new();
         let matched = match (&pattern, fresh) {
             (None, _) => &none,
             (Some(_), Some(fresh)) => {
-                presence.matched_at = Some(fresh.revision);
+                self.group.presences.update(&request.member, |presence| presence.matched_at = Some(fresh.revision));
                 &fresh.topics
             }
-            (Some(_), None) if pattern == old.pattern && presence.matched_at == Some(revision) => &old.matched,
+            (Some(_), None) if pattern == old.pattern && matched_at == Some(revision) => &old.matched,
             (Some(pattern), None) => return Err(Arc::clone(pattern)),
         };
         if request.names.is_none() && pattern == old.pattern && fresh.is_none() {

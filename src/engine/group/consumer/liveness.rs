@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::member::ConsumerMember;
 use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
 use crate::engine::group::{Departure, DepartureReason};
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{MemberId, Now};
 
 /// What is known of a member only in memory. Times are monotonic milliseconds.
@@ -48,6 +49,45 @@ impl Presence {
     }
 }
 
+/// The presence of each member. Every heartbeat changes one, which must not copy or visit the others.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Presences {
+    by_id: SharedMap<MemberId, Presence>,
+    by_deadline: SharedMap<(i64, MemberId), ()>,
+}
+
+impl Presences {
+    pub(super) fn get(&self, id: &MemberId) -> Option<&Presence> {
+        self.by_id.get(id)
+    }
+
+    /// Changes a member's presence, and creates it if necessary.
+    pub(super) fn update(&mut self, id: &MemberId, change: impl FnOnce(&mut Presence)) {
+        let before = self.get(id).copied();
+        let mut presence = before.unwrap_or_default();
+        change(&mut presence);
+        self.replace(id, before, presence);
+    }
+
+    fn replace(&mut self, id: &MemberId, before: Option<Presence>, presence: Presence) {
+        if before == Some(presence) {
+            return;
+        }
+        if let Some(before) = before {
+            self.by_deadline.remove(&(before.deadline().0, id.clone()));
+        }
+        self.by_deadline.insert((presence.deadline().0, id.clone()), ());
+        self.by_id.insert(id.clone(), presence);
+    }
+
+    pub(super) fn remove(&mut self, id: &MemberId) {
+        if let Some(presence) = self.by_id.get(id) {
+            self.by_deadline.remove(&(presence.deadline().0, id.clone()));
+            self.by_id.remove(id);
+        }
+    }
+}
+
 pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
     now.mono_ms.saturating_add(i64::from(timeout_ms))
 }
@@ -55,13 +95,13 @@ pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
 impl ConsumerGroup {
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
-        self.presence.values().map(|presence| presence.deadline().0).min()
+        self.presences.by_deadline.iter().next().map(|((until_ms, _), ())| *until_ms)
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
     pub fn expire(&self, context: StepContext<'_>) -> Option<ConsumerStep> {
         let mut draft = self.draft(context);
-        for (id, presence) in self.presence.iter() {
+        for (id, presence) in self.presences.by_id.iter() {
             let (until_ms, reason) = presence.deadline();
             if until_ms <= context.now.mono_ms {
                 draft.remove(id, reason);
@@ -72,24 +112,21 @@ impl ConsumerGroup {
 }
 
 impl Draft<'_> {
-    pub(super) fn presence(&mut self, id: &MemberId) -> &mut Presence {
-        Arc::make_mut(&mut self.group.presence).entry(id.clone()).or_default()
-    }
-
     pub(super) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
-        self.presence(id).session_until_ms = after(self.context.now, session_timeout_ms);
+        let until_ms = after(self.context.now, session_timeout_ms);
+self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);
     }
 
     /// Starts or stops the time that the member has to give up partitions.
     pub(super) fn time_revocation(&mut self, member: &ConsumerMember, is_revoking: bool) {
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
-        self.presence(&member.id).revoke_until_ms = is_revoking.then_some(until_ms);
+        self.group.presences.update(&member.id, |presence| presence.revoke_until_ms = is_revoking.then_some(until_ms));
     }
 
     /// Removes a member, which frees its partitions. The caller must raise the epoch.
     pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason) {
         let now = self.context.now;
-        let session_until_ms = self.group.presence.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
+        let session_until_ms = self.group.presences.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
         let Some(member) = self.group.take(id) else { return };
         let renewed_ms = session_until_ms.saturating_sub(i64::from(member.session_timeout_ms));
         self.departures.push(Departure {

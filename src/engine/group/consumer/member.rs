@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::Assignor;
 use crate::engine::catalog::Catalog;
 use crate::engine::group::Member;
+use crate::engine::group::roster::{member_bytes, names_bytes};
 use crate::engine::{InstanceId, MemberId, PartitionId, TopicId, TopicName};
 
 /// The epoch of a static member that has left and is expected back (G-535).
@@ -90,6 +91,21 @@ impl ConsumerMember {
             revoking: Held::new(),
             target: BTreeSet::new(),
         }
+    }
+
+    /// Estimates the memory of what the member has sent.
+    pub(super) fn stated_bytes(&self) -> usize {
+        let optional = [self.instance.as_ref().map(InstanceId::as_str), self.rack.as_deref(), self.subscribed.pattern.as_deref()];
+        let [instance, rack, pattern] = optional.map(Option::unwrap_or_default);
+        let texts = [self.id.as_str(), &self.client_id, instance, rack, pattern];
+        let own = member_bytes(&texts, self.classic_protocols().unwrap_or_default());
+        // The metadata of a classic member changes with its partitions, which must not count as growth.
+        own.max(2 << 10).next_power_of_two().saturating_add(names_bytes(&self.subscribed.names))
+    }
+
+    /// Estimates the memory of its matched topics and its partitions. What it holds follows its target.
+    pub(super) fn derived_bytes(&self) -> usize {
+        self.target.len().saturating_mul(128).saturating_add(self.subscribed.matched.len().saturating_mul(32))
     }
 
     pub(super) fn is_classic(&self) -> bool {

@@ -34,7 +34,7 @@ impl<'a> Draft<'a> {
         let mut draft = ConsumerGroup::new(classic.generation.max(1), context.now).draft(context);
         draft.replies = classic.release_parked(Refusal::RebalanceInProgress).replies;
         for member in members {
-            *draft.presence(&member.id) = Presence::fresh(&member, context.now);
+            draft.group.presences.update(&member.id, |presence| *presence = Presence::fresh(&member, context.now));
             draft.group.put(member);
         }
         Ok(draft)

@@ -44,7 +44,7 @@ pub use member::TopicParts;
 pub use pattern::Pattern;
 pub use rows::MemberRow;
 
-use liveness::Presence;
+use liveness::Presences;
 use member::ConsumerMember;
 
 /// The most topics that a member may name. The coordinator looks all of them up for each assignment.
@@ -68,7 +68,10 @@ pub struct ConsumerGroup {
     empty_since_ms: i64,
     members: Arc<BTreeMap<MemberId, Arc<ConsumerMember>>>,
     /// It has exactly the ids of `members`. Not stored.
-    presence: Arc<BTreeMap<MemberId, Presence>>,
+    presences: Presences,
+    /// The sums of the members' estimates of their memory.
+    stated_bytes: usize,
+    derived_bytes: usize,
     /// The [`StepContext::revision`] that the targets were computed for. Not stored.
     assigned_at: Option<u64>,
     /// When the three newest epochs began, the oldest first, in monotonic milliseconds. Not stored.
@@ -109,7 +112,8 @@ impl ConsumerGroup {
             epoch,
             empty_since_ms: now.wall_ms,
             members: Arc::default(),
-            presence: Arc::default(),
+            presences: Presences::default(),
+ stated_bytes: 0, derived_bytes: 0,
             assigned_at: None,
             rebalances: [None; 3],
         }
@@ -121,6 +125,16 @@ impl ConsumerGroup {
 
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
+    }
+
+    /// Estimates the memory of its members.
+    pub fn bytes(&self) -> usize {
+        self.stated_bytes.saturating_add(self.derived_bytes)
+    }
+
+    /// The part of [`Self::bytes`] that the members have sent.
+    pub fn stated_bytes(&self) -> usize {
+        self.stated_bytes
     }
 
     fn draft<'a>(&self, context: StepContext<'a>) -> Draft<'a> {
@@ -153,12 +167,25 @@ impl ConsumerGroup {
         {
             member.subscribed = Arc::clone(&alike.subscribed);
         }
-        Arc::make_mut(&mut self.members).insert(member.id.clone(), Arc::new(member));
+        self.insert(member);
+    }
+
+    fn insert(&mut self, member: ConsumerMember) {
+        self.stated_bytes = self.stated_bytes.saturating_add(member.stated_bytes());
+        self.derived_bytes = self.derived_bytes.saturating_add(member.derived_bytes());
+        if let Some(replaced) = Arc::make_mut(&mut self.members).insert(member.id.clone(), Arc::new(member)) {
+            self.discount(&replaced);
+        }
     }
 
     fn take(&mut self, id: &MemberId) -> Option<Arc<ConsumerMember>> {
-        Arc::make_mut(&mut self.presence).remove(id);
-        Arc::make_mut(&mut self.members).remove(id)
+        self.presences.remove(id);
+        Arc::make_mut(&mut self.members).remove(id).inspect(|member| self.discount(member))
+    }
+
+    fn discount(&mut self, member: &ConsumerMember) {
+        self.stated_bytes = self.stated_bytes.saturating_sub(member.stated_bytes());
+        self.derived_bytes = self.derived_bytes.saturating_sub(member.derived_bytes());
     }
 }
 

@@ -84,8 +84,8 @@ impl ConsumerGroup {
             }
             member.subscribed = subscriptions.get(&member.subscribed).cloned().unwrap_or(member.subscribed);
             subscriptions.insert(Arc::clone(&member.subscribed));
-            Arc::make_mut(&mut group.presence).insert(member.id.clone(), Presence::fresh(&member, now));
-            Arc::make_mut(&mut group.members).insert(member.id.clone(), Arc::new(member));
+            group.presences.update(&member.id, |presence| *presence = Presence::fresh(&member, now));
+            group.insert(member);
         }
         Some(group)
     }

@@ -21,13 +21,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::consumer::{HeartbeatError, HeartbeatReply, MAX_NAMES, TopicParts};
+use super::roster::{member_bytes, names_bytes};
 use super::{Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::{CollectBTree, MemberId, Now, Refusal, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};
-pub use session::{SessionEpoch, SessionKey, ShareSession, Ticket};
+pub use session::{Parked, SessionEpoch, SessionKey, SessionView, ShareSession, Ticket};
 pub use window::{Acquired, Allowance, Position, Tally, Window, WindowRow};
 
 /// The protocol type that ListGroups reports.
@@ -68,6 +69,8 @@ pub struct ShareMember {
     told: Vec<(TopicId, i32)>,
     session_timeout_ms: i32,
     heard_mono_ms: i64,
+    /// Its estimated memory.
+    bytes: usize,
 }
 
 /// A field that is `None` has not changed since the member's last heartbeat.
@@ -159,9 +162,12 @@ impl ShareGroup {
         if !is_unchanged {
             step.next.raise_epoch();
         }
+        let rack = request.rack.clone().or_else(|| known?.rack.clone());
+        let texts = [request.member.as_str(), rack.as_deref().unwrap_or_default(), &request.client_id];
         let member = ShareMember {
+            bytes: member_bytes(&texts, &[]).saturating_add(names_bytes(&names)),
             id: request.member.clone(),
-            rack: request.rack.clone().or_else(|| known?.rack.clone()),
+            rack,
             client_id: request.client_id.clone(),
             client_host: request.client_host.clone(),
             names,
@@ -207,6 +213,11 @@ impl ShareGroup {
 
     pub fn members(&self) -> impl Iterator<Item = &ShareMember> {
         self.members.values().map(Arc::as_ref)
+    }
+
+    /// Estimates the memory of its members.
+    pub fn bytes(&self) -> usize {
+        self.members().map(|member| member.bytes).sum()
     }
 
     pub fn member_count(&self) -> usize {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use super::Position;
+use crate::engine::group::GroupSettings;
 use crate::engine::{GroupId, MemberId, PartitionId, ReplyTo};
 
 pub type SessionKey = (GroupId, MemberId);
@@ -43,5 +45,27 @@ pub struct ShareSession {
     /// In ascending order.
     pub parts: Arc<[PartitionId]>,
     /// The ShareFetch that waits for records to become available.
-    pub parked: Option<ReplyTo>,
+    pub parked: Option<Parked>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Parked {
+    pub to: ReplyTo,
+    /// The view in which it found no records.
+    pub seen: Arc<SessionView>,
+}
+
+/// Where a session can look for records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SessionView {
+    pub settings: GroupSettings,
+    /// In ascending order.
+    pub positions: Vec<(PartitionId, Position)>,
+}
+
+impl SessionView {
+    pub fn position(&self, part: PartitionId) -> Option<Position> {
+        let at = self.positions.binary_search_by_key(&part, |(part, _)| *part).ok()?;
+        self.positions.get(at).map(|(_, position)| *position)
+    }
 }

@@ -35,7 +35,22 @@ enum RecordState {
         member: MemberId,
         until_mono_ms: i64,
     },
-    Done,
+    /// `records` leaves out the offsets that had nothing to deliver. It is not stored.
+    Done {
+        records: i64,
+    },
+}
+
+/// Offsets that take up no record lock.
+const SKIPPED: RecordState = RecordState::Done { records: 0 };
+
+/// The runs that any window may have.
+const FREE_RUNS: usize = 8;
+
+impl RecordState {
+    fn is_done(&self) -> bool {
+        matches!(self, Self::Done { .. })
+    }
 }
 
 /// The stored part of a window. Locks are not stored, so a delivery that a restart interrupts does not count.
@@ -98,6 +113,8 @@ struct Taking<'a> {
     settings: &'a GroupSettings,
     allowance: &'a mut Allowance,
     until_mono_ms: i64,
+    /// How many more records the window may take in.
+    room: i64,
     acquired: Vec<Acquired>,
 }
 
@@ -109,7 +126,7 @@ impl Window {
 
     pub fn from_row(row: WindowRow) -> Self {
         let state =
-            |count: Option<i16>| count.map_or(RecordState::Done, |deliveries| RecordState::Available { deliveries });
+            |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
         let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect_btree();
         let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
         window.tidy();
@@ -122,7 +139,7 @@ impl Window {
         let count = |state: &RecordState| match state {
             RecordState::Available { deliveries } => Some(*deliveries),
             RecordState::Acquired { deliveries, .. } => Some(deliveries.saturating_sub(1)),
-            RecordState::Done => None,
+            RecordState::Done { .. } => None,
         };
         let mut runs: Vec<_> = self.runs.iter().map(|(first, state)| (*first, count(state))).collect();
         runs.dedup_by_key(|(_, count)| *count);
@@ -138,9 +155,15 @@ impl Window {
         self.at_wall_ms
     }
 
-    /// Counts the runs beyond the few that any window may have. Records that are acknowledged out of order add to them.
+    /// Counts the runs beyond the few that any window may have. Markers between records add to them, and so do records
+    /// that are acknowledged out of order.
     pub fn fragments(&self) -> usize {
-        self.runs.len().saturating_sub(8)
+        self.fragments_with(0)
+    }
+
+    /// Returns what [`Self::fragments`] would be with `more` runs.
+    pub fn fragments_with(&self, more: usize) -> usize {
+        self.runs.len().saturating_add(more).saturating_sub(FREE_RUNS)
     }
 
     /// Returns the window without the offsets from `end` on.
@@ -152,14 +175,14 @@ impl Window {
 
     /// Counts the offsets above the start that are done.
     pub fn done(&self) -> i64 {
-        let done = self.runs_in(self.start()..self.end).filter(|(_, state)| **state == RecordState::Done);
+        let done = self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done());
         done.map(|(offsets, _)| length(&offsets)).sum()
     }
 
     pub fn position(&self, settings: &GroupSettings) -> Position {
         match self.runs.iter().find(|(_, state)| matches!(state, RecordState::Available { .. })) {
             Some((first, _)) => Position::At(*first),
-            None if self.end < self.furthest_end(settings) => Position::At(self.end),
+            None if self.room(settings) > 0 => Position::At(self.end),
             None => Position::Blocked,
         }
     }
@@ -168,7 +191,7 @@ impl Window {
     pub fn deadline(&self) -> Option<i64> {
         let until = |state: &RecordState| match state {
             RecordState::Acquired { until_mono_ms, .. } => Some(*until_mono_ms),
-            RecordState::Available { .. } | RecordState::Done => None,
+            RecordState::Available { .. } | RecordState::Done { .. } => None,
         };
         self.runs.values().filter_map(until).min()
     }
@@ -177,8 +200,13 @@ impl Window {
         self.runs.values().any(|state| matches!(state, RecordState::Acquired { member, .. } if member == holder))
     }
 
-    fn furthest_end(&self, settings: &GroupSettings) -> Offset {
-        self.start().saturating_add(settings.max_record_locks.into())
+    /// How many more records the window may take in. One that is done counts until the start has passed it, as in Kafka.
+    fn room(&self, settings: &GroupSettings) -> i64 {
+        let records = self.runs_in(self.start()..self.end).map(|(run, state)| match state {
+            RecordState::Available { .. } | RecordState::Acquired { .. } => length(&run),
+            RecordState::Done { records } => *records,
+        });
+        i64::from(settings.max_record_locks).saturating_sub(records.sum()).max(0)
     }
 
     /// Returns the runs that begin within `offsets`.
@@ -201,7 +229,7 @@ impl Window {
         now: Now,
     ) -> Vec<Acquired> {
         let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
-        let mut taking = Taking { member, settings, allowance, until_mono_ms, acquired: Vec::new() };
+        let mut taking = Taking { member, settings, allowance, until_mono_ms, room: self.room(settings), acquired: Vec::new() };
         let mut from = offer.covered.start;
         for batch in &offer.batches {
             self.skip(from..batch.start);
@@ -223,7 +251,7 @@ impl Window {
         self.extend_to(offsets.end);
         for (run, state) in self.cut_out(offsets) {
             if matches!(state, RecordState::Available { .. }) {
-                self.runs.insert(run.start, RecordState::Done);
+                self.runs.insert(run.start, SKIPPED);
             }
         }
         self.advance();
@@ -233,7 +261,9 @@ impl Window {
         if batch.start > self.end {
             return;
         }
-        self.extend_to(batch.end.min(self.furthest_end(taking.settings)));
+        let grown = length(&(self.end..batch.end)).clamp(0, taking.room);
+        taking.room = taking.room.saturating_sub(grown);
+        self.extend_to(self.end.saturating_add(grown));
         for (run, state) in self.cut_out(batch) {
             let RecordState::Available { deliveries } = state else { continue };
             let deliveries = deliveries.saturating_add(1);
@@ -277,17 +307,17 @@ impl Window {
             for (run, state) in self.cut_out(offsets) {
                 let deliveries = match state {
                     RecordState::Acquired { deliveries, member, .. } if member == *holder => deliveries,
-                    RecordState::Acquired { .. } | RecordState::Available { .. } | RecordState::Done => {
+                    RecordState::Acquired { .. } | RecordState::Available { .. } | RecordState::Done { .. } => {
                         return Err(Refusal::InvalidRecordState);
                     }
                 };
                 let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
                 let next = match verdict {
-                    Verdict::Gap => RecordState::Done,
-                    Verdict::Accept => counted(&mut tally.accepted, &run, RecordState::Done),
-                    Verdict::Reject => counted(&mut tally.rejected, &run, RecordState::Done),
+                    Verdict::Gap => SKIPPED,
+                    Verdict::Accept => counted(&mut tally.accepted, &run, finished(&run)),
+                    Verdict::Reject => counted(&mut tally.rejected, &run, finished(&run)),
                     Verdict::Release if deliveries >= settings.delivery_limit => {
-                        counted(&mut tally.exhausted, &run, RecordState::Done)
+                        counted(&mut tally.exhausted, &run, finished(&run))
                     }
                     Verdict::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
                     Verdict::Renew => RecordState::Acquired { deliveries, member: holder.clone(), until_mono_ms },
@@ -317,7 +347,7 @@ impl Window {
             let RecordState::Acquired { deliveries, until_mono_ms, .. } = state else { continue };
             let next = match until_mono_ms <= now.mono_ms {
                 false => continue,
-                true if deliveries >= settings.delivery_limit => counted(&mut tally.exhausted, &run, RecordState::Done),
+                true if deliveries >= settings.delivery_limit => counted(&mut tally.exhausted, &run, finished(&run)),
                 true => counted(&mut tally.abandoned, &run, RecordState::Available { deliveries }),
             };
             self.runs.insert(run.start, next);
@@ -336,7 +366,9 @@ impl Window {
     /// Makes a run begin at `at`, if that is within the window.
     fn split(&mut self, at: Offset) {
         if let Some((_, state)) = self.runs.range(..=at).next_back().filter(|_| at < self.end) {
-            self.runs.insert(at, state.clone());
+            // The first part keeps the count of records, and `tidy` joins the parts again.
+            let rest = if state.is_done() { SKIPPED } else { state.clone() };
+            self.runs.entry(at).or_insert(rest);
         }
     }
 
@@ -348,15 +380,27 @@ impl Window {
     }
 
     fn advance(&mut self) {
-        while let Some(first) = self.runs.first_entry().filter(|first| *first.get() == RecordState::Done) {
+        while let Some(first) = self.runs.first_entry().filter(|first| first.get().is_done()) {
             first.remove();
         }
     }
 
     /// Moves the start past what is done, and joins equal neighbors.
     fn tidy(&mut self) {
-        let mut before = Some(RecordState::Done);
-        self.runs.retain(|_, state| before.replace(state.clone()).as_ref() != Some(state));
+        self.advance();
+        let (mut joined, mut runs) = (Vec::new(), self.runs.iter_mut());
+        let Some((_, mut before)) = runs.next() else { return };
+        for (first, state) in runs {
+            match (&mut *before, &*state) {
+                (RecordState::Done { records }, RecordState::Done { records: more }) => {
+                    *records = records.saturating_add(*more);
+                    joined.push(*first);
+                }
+                (one, other) if one == other => joined.push(*first),
+                (_, _) => before = state,
+            }
+        }
+        joined.iter().for_each(|first| drop(self.runs.remove(first)));
     }
 }
 
@@ -375,6 +419,10 @@ impl Taking<'_> {
 
 fn length(offsets: &Range<Offset>) -> i64 {
     offsets.end.saturating_sub(offsets.start)
+}
+
+fn finished(run: &Range<Offset>) -> RecordState {
+    RecordState::Done { records: length(run) }
 }
 
 /// Adds a run to a count of the tally, and passes its next state through.

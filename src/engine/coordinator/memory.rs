@@ -1,0 +1,176 @@
+//! Counts the memory that the state takes, and refuses what would exceed `memory.state_bytes`.
+//!
+//! Sizes are estimates, which include the indexes, what other owners keep for an item, and its copy during startup. A
+//! commit adds up what has changed. Until then, the growth that each step of the turn was allowed counts instead. Only
+//! growth is ever refused, so state that is above the limit already keeps working.
+
+use super::{CoordinatorState, LimitKind, ReachedLimit};
+use crate::engine::group::AnyGroup;
+use crate::engine::txn::{ConsumerOffset, Txn};
+use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+
+/// A partition that is open and has a producer.
+const PARTITION_BYTES: usize = 6 << 10;
+const TOPIC_BYTES: usize = 512;
+const GROUP_BYTES: usize = 1 << 10;
+const OFFSET_BYTES: usize = 320;
+/// Kafka Streams, for example, writes this little, and its length varies.
+const SHORT_METADATA_BYTES: usize = 32;
+/// A share group's window with the runs that `share_ranges` does not count.
+const WINDOW_BYTES: usize = 1 << 10;
+const ID_BYTES: usize = 768;
+/// A partition or a group in an open transaction, with its grant and its marker.
+const ADDED_BYTES: usize = 256;
+
+/// The message for the responses that can have one.
+pub const STATE_IS_FULL: &str = "The broker has no memory for more of this. Delete what is unused, or raise memory.state_bytes.";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StateKind {
+    /// Topics and their partitions.
+    Topics,
+    /// Groups, their members and their configs.
+    Groups,
+    /// Committed offsets, and the start offsets of share groups.
+    Offsets,
+    TransactionalIds,
+    Acls,
+    /// The partitions, groups and offsets in open transactions. They have a limit of their own, so that no stored state
+    /// can keep a transaction from running.
+    OpenTransactions,
+}
+
+impl StateKind {
+    pub const ALL: [Self; 6] =
+        [Self::Topics, Self::Groups, Self::Offsets, Self::TransactionalIds, Self::Acls, Self::OpenTransactions];
+}
+
+/// Bytes for each kind.
+#[derive(Debug, Default)]
+pub(super) struct Usage([usize; StateKind::ALL.len()]);
+
+impl Usage {
+    fn get(&self, kind: StateKind) -> usize {
+        self.0.get(kind as usize).copied().unwrap_or(0)
+    }
+
+    /// Counts an item that has changed its size.
+    pub(super) fn change(&mut self, kind: StateKind, before: usize, after: usize) {
+        if let Some(bytes) = self.0.get_mut(kind as usize) {
+            *bytes = bytes.saturating_add(after).saturating_sub(before);
+        }
+    }
+
+    /// Counts a transactional id that was added, changed or removed.
+    pub(super) fn change_txn(&mut self, id: &TransactionalId, before: Option<&Txn>, after: Option<&Txn>) {
+        let ([id_before, id_after], [open_before, open_after]) = (
+            [before, after].map(|txn| txn.map_or(0, |_| id_bytes(id))),
+            [before, after].map(|txn| txn.map_or(0, |txn| open_bytes(id, txn))),
+        );
+        self.change(StateKind::TransactionalIds, id_before, id_after);
+        self.change(StateKind::OpenTransactions, open_before, open_after);
+    }
+}
+
+pub(super) fn topic_bytes(topics: usize, partitions: usize) -> usize {
+    topics.saturating_mul(TOPIC_BYTES).saturating_add(partitions.saturating_mul(PARTITION_BYTES))
+}
+
+/// A group whose members take `members` bytes, or the configs of a group.
+pub(super) fn group_bytes(id: &GroupId, members: usize) -> usize {
+    GROUP_BYTES.saturating_add(id.as_str().len().saturating_mul(3)).saturating_add(members)
+}
+
+pub(super) fn offset_bytes(group: &GroupId, position: &ConsumerOffset) -> usize {
+    OFFSET_BYTES.saturating_add(group.as_str().len().saturating_add(position.metadata.len()).saturating_mul(2))
+}
+
+pub(super) fn window_bytes(group: &GroupId) -> usize {
+    WINDOW_BYTES.saturating_add(group.as_str().len().saturating_mul(2))
+}
+
+pub(super) fn id_bytes(id: &TransactionalId) -> usize {
+    ID_BYTES.saturating_add(id.as_str().len().saturating_mul(3))
+}
+
+/// The row of a staged offset repeats the transactional id.
+pub(super) fn staged_bytes(id: &TransactionalId, group: &GroupId, position: &ConsumerOffset) -> usize {
+    offset_bytes(group, position).saturating_add(id.as_str().len())
+}
+
+pub(super) fn open_bytes(id: &TransactionalId, txn: &Txn) -> usize {
+    let Some(open) = txn.ongoing() else { return 0 };
+    let groups = open.groups.iter().map(|group| ADDED_BYTES.saturating_add(group.as_str().len().saturating_mul(2)));
+    let staged = open.staged.iter().map(|((group, _), staged)| staged_bytes(id, group, &staged.position));
+    groups.chain(staged).fold(open.parts.len().saturating_mul(ADDED_BYTES), usize::saturating_add)
+}
+
+impl CoordinatorState {
+    /// Returns the memory that a kind of state takes as of the last commit.
+    pub fn state_bytes(&self, kind: StateKind) -> usize {
+        match kind {
+            StateKind::Topics => topic_bytes(self.catalog.len(), self.catalog.partition_count()),
+            StateKind::Acls => self.access.acl_bytes(),
+            StateKind::Groups | StateKind::Offsets | StateKind::TransactionalIds | StateKind::OpenTransactions => {
+                self.usage.get(kind)
+            }
+        }
+    }
+
+    /// Allows a step to add `bytes`, before it changes anything. One kind may take two thirds of the limit, so that a
+    /// runaway client leaves room for the others. `name` is for the log.
+    ///
+    /// # Errors
+    /// `PolicyViolation`.
+    pub(super) fn admit(&mut self, kind: StateKind, bytes: usize, name: &str) -> Result<(), Refusal> {
+        let limit = self.limits.state_bytes;
+        if limit == 0 || bytes == 0 {
+            return Ok(());
+        }
+        let used = |kind| self.state_bytes(kind).saturating_add(self.admitted.get(kind));
+        let own = used(kind).saturating_add(bytes);
+        let fits = if kind == StateKind::OpenTransactions {
+            own <= limit / 3
+        } else {
+            let stored = StateKind::ALL.into_iter().filter(|kind| *kind != StateKind::OpenTransactions);
+            own <= limit.saturating_sub(limit / 3) && stored.map(used).fold(bytes, usize::saturating_add) <= limit
+        };
+        if !fits {
+            self.reached_limit = Some((ReachedLimit::Bytes(kind), name.to_owned()));
+            return Err(Refusal::PolicyViolation);
+        }
+        self.admitted.change(kind, 0, bytes);
+        Ok(())
+    }
+
+    /// Allows a group to be created or changed, so that its members take `members` bytes.
+    pub(super) fn admit_group(&mut self, id: &GroupId, members: usize) -> Result<(), Refusal> {
+        let before = self.groups.get(id).map(AnyGroup::bytes);
+        if before.is_none() {
+            self.check_limit(LimitKind::Groups, id.as_str())?;
+        }
+        let before = before.map_or(0, |members| group_bytes(id, members));
+        self.admit(StateKind::Groups, group_bytes(id, members).saturating_sub(before), id.as_str())
+    }
+
+    /// Allows these offsets to replace the group's committed ones. Metadata that stays short counts as no growth.
+    pub(super) fn admit_offsets(
+        &mut self,
+        id: &GroupId,
+        offsets: &[(PartitionId, ConsumerOffset)],
+    ) -> Result<(), Refusal> {
+        let growth = offsets.iter().map(|(part, position)| match self.offsets.get(&(id.clone(), *part)) {
+            Some(_) if position.metadata.len() <= SHORT_METADATA_BYTES => 0,
+            Some(stored) => offset_bytes(id, position).saturating_sub(offset_bytes(id, &stored.position)),
+            None => offset_bytes(id, position),
+        });
+        let growth = growth.fold(0, usize::saturating_add);
+        self.admit(StateKind::Offsets, growth, id.as_str())
+    }
+
+    /// Allows a topic to get more partitions. It is created if it does not exist.
+    pub fn admit_partitions(&mut self, topic: &str, partitions: i32) -> Result<(), Refusal> {
+        let is_new = self.catalog().topic(topic).is_none();
+        self.admit(StateKind::Topics, topic_bytes(is_new.into(), usize::try_from(partitions).unwrap_or(0)), topic)
+    }
+}

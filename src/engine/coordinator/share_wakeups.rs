@@ -1,0 +1,82 @@
+//! Parks the ShareFetch requests that have found no records, and wakes them.
+//!
+//! A parked request is woken when its session's view differs from the one that it has seen. No step has to wake anyone:
+//! each commit notes what it has changed of the things that a view is made of.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::CoordinatorState;
+use super::share_fetches::ShareTurn;
+use crate::engine::group::GroupConfig;
+use crate::engine::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
+use crate::engine::{GroupId, PartitionId, ReplyTo};
+
+/// Where views may have changed since the last look.
+#[derive(Debug, Default)]
+pub(super) struct Wakeups {
+    /// Without a partition, it may be any of the group's.
+    changed: BTreeSet<(GroupId, Option<PartitionId>)>,
+    /// The groups with a request that waits for ranges to become free.
+    cramped: BTreeSet<GroupId>,
+}
+
+impl CoordinatorState {
+    /// Parks a ShareFetch, or wakes it at once if the view is no longer the one that it has `seen`.
+    pub fn park_share_fetch(&mut self, ticket: &Ticket, seen: &Arc<SessionView>, to: ReplyTo, turn: &mut ShareTurn<'_>) {
+        let session = self.session_of(ticket).filter(|_| self.session_view(ticket, turn.broker) == **seen);
+        let Some(mut session) = session.cloned() else { return turn.effects.woken.push(to) };
+        let earlier = session.parked.replace(Parked { to, seen: Arc::clone(seen) });
+        turn.effects.woken.extend(earlier.map(|earlier| earlier.to));
+        self.share_sessions.put(ticket.key.clone(), session);
+        let group = &ticket.key.0;
+        let blocked = seen.positions.iter().filter(|(_, position)| *position == Position::Blocked);
+        let mut keys = blocked.map(|(part, _)| (group.clone(), *part));
+        if keys.any(|key| self.windows.get(&key).is_some_and(|window| self.is_cramped(&key, window))) {
+            self.wakeups.cramped.insert(group.clone());
+        }
+    }
+
+    /// Notes a committed change of a group's window, or without a partition, of its existence or its configs.
+    pub(super) fn note_for_wakeups(&mut self, group: &GroupId, part: Option<PartitionId>) {
+        if !self.share_sessions.is_empty() {
+            self.wakeups.changed.insert((group.clone(), part));
+        }
+    }
+
+    /// Returns the parked requests whose view has changed. The caller must commit afterwards, which writes no row.
+    pub fn wake_share_fetches(&mut self, broker: &GroupConfig) -> Vec<ReplyTo> {
+        let mut woken = Vec::new();
+        for (group, part) in std::mem::take(&mut self.wakeups.changed) {
+            let settings = self.group_settings(&group, broker);
+            let sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == group);
+            let (mut outdated, mut position) = (Vec::new(), None);
+            for (key, session) in sessions {
+                let Some(Parked { to, seen }) = &session.parked else { continue };
+                let is_current = match part {
+                    Some(part) => seen.position(part).is_none_or(|seen| {
+                        seen == *position.get_or_insert_with(|| self.position(&(group.clone(), part), &settings))
+                    }),
+                    None => self.session_view(&Ticket { key: key.clone(), number: session.ticket }, broker) == **seen,
+                };
+                if !is_current {
+                    woken.push(*to);
+                    outdated.push((key.clone(), ShareSession { parked: None, ..session.clone() }));
+                }
+            }
+            outdated.into_iter().for_each(|(key, session)| self.share_sessions.put(key, session));
+        }
+        woken
+    }
+
+    /// Notes that a commit has freed ranges.
+    pub(super) fn note_free_ranges(&mut self) {
+        for group in std::mem::take(&mut self.wakeups.cramped) {
+            self.note_for_wakeups(&group, None);
+            let mut sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == group);
+            if sessions.any(|(_, session)| session.parked.is_some()) {
+                self.wakeups.cramped.insert(group.clone());
+            }
+        }
+    }
+}
