@@ -71,6 +71,7 @@ SIMULATOR = "--locked --workspace --bin oncelog-sim --test sim"
 ONE_TEST = "--locked --workspace --test"
 # A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
 BUILT = f'ONCELOG_BINARY="{TARGET}/debug/oncelog"'
+RELEASED = f'ONCELOG_BINARY="{TARGET}/release/oncelog"'
 SUITE = f"{BUILT} conformance/run"
 DENY = "cargo deny --log-level error check bans licenses sources"
 FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
@@ -112,6 +113,8 @@ STEPS = [
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
+    Step("limits", FULL, 1.5, f"{RELEASED} conformance/run limits", ("build", "release")),
+    Step("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
     Step("static", FULL, CORES, "packaging/check", TOOLS),
     Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),
     Step("fuzz", FULL, CORES, "tests/fuzz/run"),

@@ -49,6 +49,22 @@ pub enum Bug {
     SyncfsErrorForgotten,
     /// A segment whose file is missing is taken for one that retention has deleted.
     MissingSegmentSkipped,
+    /// An acknowledgment of a share group is answered, but not stored.
+    AcknowledgmentNotStored,
+    /// A share group with `read_committed` is offered aborted records.
+    AbortedRecordsOffered,
+    /// Offsets whose records compaction has removed are acquired.
+    GapsAcquired,
+    /// A record whose lock times out counts as done.
+    ExpiredLockFinishes,
+    /// A change of a share group's window wakes no fetch.
+    WindowWakesNobody,
+    /// A partition goes to its next member while the previous one is still revoking it.
+    RevokedPartitionReassigned,
+    /// What a member is assigned within a group epoch is not stored.
+    AssignmentNotStored,
+    /// Compaction removes an expired tombstone that is the log's last record.
+    LastRecordRemoved,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
@@ -79,6 +95,18 @@ pub const OF_FAILURES: [(Bug, &str); 3] = [
     (Bug::UnopenedSealedAtZero, "unopened-sealed-at-zero"),
     (Bug::SyncfsErrorForgotten, "syncfs-error-forgotten"),
     (Bug::MissingSegmentSkipped, "missing-segment-skipped"),
+];
+
+/// The bugs that the runs with share groups and consumer groups must find.
+pub const OF_GROUPS: [(Bug, &str); 8] = [
+    (Bug::AcknowledgmentNotStored, "acknowledgment-not-stored"),
+    (Bug::AbortedRecordsOffered, "aborted-records-offered"),
+    (Bug::GapsAcquired, "gaps-acquired"),
+    (Bug::ExpiredLockFinishes, "expired-lock-finishes"),
+    (Bug::WindowWakesNobody, "window-wakes-nobody"),
+    (Bug::RevokedPartitionReassigned, "revoked-partition-reassigned"),
+    (Bug::AssignmentNotStored, "assignment-not-stored"),
+    (Bug::LastRecordRemoved, "last-record-removed"),
 ];
 
 /// Whether the bug is enabled, which it never is outside the simulator.

@@ -22,7 +22,7 @@ const ASYNC: [&str; 3] = ["async ", ".await", "tokio"];
 const LAYERS: &[Layer] = &[
     Layer {
         part: "engine",
-        may_use: &["engine"],
+        may_use: &["known_bugs", "engine"],
         may_not_hold: &[
             ASYNC[0],
             ASYNC[1],

@@ -13,6 +13,7 @@
 //!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
 //!                                        latency, memory and startup with very many of each
 //!        bench compaction [--gigabytes N] [--seconds S] [PROGRAM]   compacts a topic with 1 % live keys beside transactions
+//!        bench growth [--only topics,keys,…] [PROGRAM]   CPU and memory at a usual size and at ten times that
 //!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
@@ -28,6 +29,7 @@ mod console;
 mod costs;
 mod figures;
 mod fill;
+mod growth;
 mod load;
 mod noise;
 mod paired;
@@ -82,6 +84,7 @@ fn main() {
         Some(Mode::Console) => return console::run(&program, rounds),
         Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
+        Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         Some(Mode::Scale) => return scale::run(&program, scale, time),
@@ -107,6 +110,7 @@ enum Mode {
     Compaction,
     Scale,
     Scrub,
+    Growth,
 }
 
 impl Mode {
@@ -118,6 +122,7 @@ impl Mode {
             "console" => Some(Self::Console),
             "security" => Some(Self::Security),
             "compaction" => Some(Self::Compaction),
+            "growth" => Some(Self::Growth),
             "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
             "scale" => Some(Self::Scale),

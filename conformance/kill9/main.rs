@@ -1,7 +1,7 @@
 //! Repeatedly kills the real broker while clients work through a faulty network. See `README.md`.
 //!
 //! usage: kill9 --broker PROGRAM --dir DIR [--fill] [--rounds N] [--seconds-a-round S] [--seed N] [--clients N]
-//! [--transaction-version 1|2]
+//! [--transaction-version 1|2] [--group-protocol classic|consumer]
 
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
@@ -47,6 +47,7 @@ struct Options {
     seed: u64,
     clients: usize,
     transaction_version: i16,
+    group_protocol: String,
 }
 
 fn main() -> ExitCode {
@@ -77,6 +78,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         seed: u64::from(std::process::id()),
         clients: 7,
         transaction_version: 1,
+        group_protocol: "classic".to_owned(),
     };
     let mut words = lexopt::Parser::from_env();
     while let Some(word) = words.next()? {
@@ -91,6 +93,12 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("seed") => options.seed = words.value()?.parse()?,
             Long("clients") => options.clients = words.value()?.parse()?,
             Long("transaction-version") => options.transaction_version = words.value()?.parse()?,
+            Long("group-protocol") => {
+                let read = |text: &str| {
+                    ["classic", "consumer"].contains(&text).then(|| text.to_owned()).ok_or("classic or consumer")
+                };
+                options.group_protocol = words.value()?.parse_with(read)?;
+            }
             Short(_) | Long(_) | Value(_) => return Err(word.unexpected()),
         }
     }
@@ -113,7 +121,9 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
         proxy: proxy.address(),
         broker,
         history: Mutex::new(History::default()),
+        queue: Mutex::default(),
         gate: Gate::new(),
+        group_protocol: options.group_protocol.clone(),
         offers_version_2: options.transaction_version >= 2,
         version_2_ends: AtomicU32::new(0),
         refuses: AtomicBool::new(false),
@@ -133,6 +143,7 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     for (topic, partitions) in [(Topic::In, INPUTS), (Topic::Out, OUTPUTS)] {
         assert_eq!(client.create_topic(topic.name(), partitions), 0, "{}", topic.name());
     }
+    clients::queue::prepare(&mut client);
     Ok(play(&run, &plan, Rounds::new(&run, &plan, process)))
 }
 
@@ -162,6 +173,7 @@ fn play(run: &Run, plan: &Plan, mut rounds: Rounds<'_>) -> ExitCode {
 
 /// Prints the anomalies and the summary. Returns true if there are no anomalies.
 fn report(run: &Run, plan: &Plan, done: u32) -> bool {
+    eprintln!("deliveries to the share group: {}", run.queue.lock().deliveries);
     let history = run.history.lock();
     let (count, anomalies) = (history.count(), history.anomalies());
     for anomaly in anomalies.iter().take(PRINTED) {

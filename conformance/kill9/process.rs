@@ -76,6 +76,10 @@ impl Broker {
             // The test's batches have old timestamps, and a full disk triggers retention immediately.
             ("TOPICS__RETENTION_MS", "-1".to_owned()),
             ("TRANSACTIONS__VERSION", self.transaction_version.to_string()),
+            ("TOPICS__COMPACTION_CHECK_INTERVAL_MS", "200".to_owned()),
+            ("TOPICS__RETENTION_CHECK_INTERVAL_MS", "500".to_owned()),
+            ("GROUPS__CONSUMER_SESSION_TIMEOUT_MS", "3000".to_owned()),
+            ("GROUPS__CONSUMER_HEARTBEAT_INTERVAL_MS", "300".to_owned()),
             ("GROUPS__MIN_SESSION_TIMEOUT_MS", "1000".to_owned()),
         ];
         for (name, value) in settings {

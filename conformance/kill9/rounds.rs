@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::child::now;
-use crate::clients::{GROUP, INPUTS, Reconnecting, Run};
+use crate::clients::{GROUP, INPUTS, Reconnecting, Run, queue};
 use crate::dice::Dice;
 use crate::fault::Fault;
 use crate::history::{AnomalyKind, Kind, Part, Rest, Topic, View};
@@ -131,7 +131,7 @@ impl<'a> Rounds<'a> {
             std::thread::sleep(GLANCE);
         }
         self.run.history.lock().check(&rest);
-        Ok(())
+        patiently("the share group's progress", || queue::check(self.run)).map(drop)
     }
 
     /// Waits until no transaction is open or blocks a last stable offset, and returns that state.
@@ -161,6 +161,7 @@ impl<'a> Rounds<'a> {
         self.broker.serves()?;
         self.checked.clear();
         self.rest(AT_REST)?;
+        queue::drain(self.run);
         self.broker.terminate()
     }
 

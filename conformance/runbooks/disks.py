@@ -135,7 +135,27 @@ def offline(stage: Stage) -> None:
     stage.becomes("clears again", lambda state: state != "firing")
 
 
+def compaction_behind(stage: Stage) -> None:
+    """Compaction may read so slowly that its first pass takes hours."""
+    limit = f"topics.compaction_bytes_per_second={8192 * stage.run.factor}"
+    table = f"create_topics={TOPIC}:1:1:compact:segment.bytes=1048576:min.compaction.lag.ms=3000"
+    service = stage.broker([limit, table])
+    producer = filler(service.address)
+    for _ in range(80):
+        producer.produce(TOPIC, CHUNK, b"key")
+        producer.flush()
+    stage.fires()
+
+    def mend() -> None:
+        service.settings.remove(limit)
+        service.restart()
+
+    stage.follow({"Remove `topics.compaction_bytes_per_second` if it is set": mend})
+    stage.clears()
+
+
 SCENES = {
+    "OncelogCompactionBehind": compaction_behind,
     "OncelogDiskSpaceLow": space_low,
     "OncelogDiskFullSoon": full_soon,
     "OncelogDiskNearlyFull": nearly_full,

@@ -17,7 +17,7 @@ export type Broker = Guarded & {
   version: string, revision: string, rustc: string, cluster_id: string, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string | null, marker_sync: string | null,
   listeners: Listener[] | null, apis: { name: string, min: number, max: number }[],
   storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, scrub_enabled: boolean, scrub_finished_unix_ms: number | null, records_refused: boolean } | null,
-  counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, held_partitions: number },
+  counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, held_partitions: number, state_bytes?: number, state_limit_bytes?: number },
 };
 export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
 

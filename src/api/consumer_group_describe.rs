@@ -1,29 +1,29 @@
 //! ConsumerGroupDescribe (G-571).
 
+use kafka_protocol::messages::ConsumerGroupDescribeRequest;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
-use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::describe_groups::distinct;
+use super::large_responses::{ListResponse, TOO_LARGE};
 use super::rights::{Rights, split};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::GroupType;
 use crate::engine::group::consumer::{ConsumerDescription, ConsumerMemberDescription, TopicParts};
 use crate::engine::{GroupId, Refusal};
 
+/// The coordinator describes this many groups in a turn.
+const GROUPS_AT_ONCE: usize = 8;
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupDescribeRequest = call.decode()?;
     let rights = call.rights(ctx);
     let (ids, denied) = split(distinct(&request.group_ids), |id| rights.group(Operation::Describe, id.as_str()));
-    let denied = denied.into_iter().map(|(id, refusal)| (id, Err(refusal)));
-    let described =
-        if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.describe_consumer_groups(ids.clone()).await };
-    let described = described.unwrap_or_else(|refusal| vec![Err(refusal); ids.len()]);
-    let mut codes = Codes::new(ctx, call);
-    let groups = denied.chain(ids.into_iter().zip(described)).map(|(id, described)| {
+    let (mut codes, mut groups) = (Codes::new(ctx, call), ListResponse::new(ctx, call));
+    let mut entry = |id: &GroupId, described: Result<ConsumerDescription, Refusal>| {
         let group = match described.and_then(|group| authorized(rights, group)) {
             Ok(group) if request.include_authorized_operations => {
                 known(group).with_authorized_operations(rights.operations(ResourceType::Group, id.as_str()))
@@ -31,11 +31,22 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             Ok(group) => known(group),
             Err(refusal) => DescribedGroup::default()
                 .with_error_code(codes.of(Some(refusal)))
-                .with_error_message(message(&id, refusal)),
+                .with_error_message(message(id, refusal)),
         };
         group.with_group_id(convert::text(id.as_str()).into())
-    });
-    call.encode(&ConsumerGroupDescribeResponse::default().with_groups(groups.collect()))
+    };
+    denied.into_iter().try_for_each(|(id, refusal)| groups.push(&entry(&id, Err(refusal))))?;
+    for some in ids.chunks(GROUPS_AT_ONCE) {
+        let described = match groups.admit(0) {
+            Ok(()) => ctx.broker.describe_consumer_groups(some.to_vec()).await,
+            Err(refusal) => Err(refusal),
+        };
+        for (id, described) in some.iter().zip(described.unwrap_or_else(|refusal| vec![Err(refusal); some.len()])) {
+            let described = groups.admit(0).and(described);
+            groups.push(&entry(id, described))?;
+        }
+    }
+    Ok(groups.finish())
 }
 
 /// One assigned topic that the principal may not describe hides the whole group (S-919).
@@ -51,6 +62,8 @@ fn message(id: &GroupId, refusal: Refusal) -> Option<StrBytes> {
         format!("Group {:.255} not found, or it is of another type.", id.as_str())
     } else if refusal == Refusal::TopicAuthorizationFailed {
         "The group reads a topic that you may not describe.".to_owned()
+    } else if refusal == Refusal::PolicyViolation {
+        TOO_LARGE.to_owned()
     } else {
         return None;
     };

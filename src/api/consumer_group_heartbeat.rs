@@ -49,6 +49,7 @@ fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRe
         pattern: request.subscribed_topic_regex.as_deref().map(Arc::from),
         assignor: request.server_assignor.as_deref().map(str::to_owned),
         owned,
+        viewer: Arc::default(),
         matched: None,
     }
 }

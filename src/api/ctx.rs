@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use parking_lot::Mutex;
 
 use super::rights::RightsCache;
 use super::service::{Handled, Incoming, Peer};
@@ -49,7 +51,7 @@ pub struct Call {
     pub client_id: Option<String>,
     pub peer: Arc<Peer>,
     /// The request body, which keeps the whole frame alive.
-    pub body: Bytes,
+    body: Mutex<Bytes>,
     trace: Option<Arc<dyn Trace>>,
     pub(super) checked: RightsCache,
 }
@@ -57,7 +59,15 @@ pub struct Call {
 impl Call {
     pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
         let Incoming { api, version, client_id, body, .. } = request;
-        Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None, checked: RightsCache::default() }
+        Self {
+            api,
+            version,
+            client_id,
+            peer: Arc::clone(peer),
+            body: Mutex::new(body),
+            trace: None,
+            checked: RightsCache::default(),
+        }
     }
 
     pub fn traced(self, trace: Arc<dyn Trace>) -> Self {
@@ -95,6 +105,29 @@ impl Call {
         self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting())
     }
 
+    /// Awaits a group's reply, which a rebalance may delay for minutes. The request gives up its frame at once, and its
+    /// budgets when the coordinator has taken it, because the group's memory is counted from then on.
+    pub(super) async fn parked<T>(&self, ctx: &Ctx, reply: impl Future<Output = T>) -> T {
+        *self.body.lock() = Bytes::new();
+        let (mut reply, lease) = (pin!(reply), self.peer.state.lease.lock().upgrade());
+        if lease.as_ref().is_some_and(|lease| !lease.is_small()) {
+            tokio::select! {
+                biased;
+                reply = &mut reply => return reply,
+                // The coordinator answers this after it has handled all that was sent before.
+                _ = ctx.broker.describe_txns(Vec::new()) => {}
+            }
+        }
+        if let Some(lease) = lease {
+            lease.release();
+        }
+        reply.await
+    }
+
+    pub fn body(&self) -> Bytes {
+        self.body.lock().clone()
+    }
+
     /// Whether a consumer may wait for records. If not, it must be answered now, and its next request stays in the socket
     /// for a moment.
     pub(super) fn may_wait(&self, max_wait: Duration) -> bool {
@@ -115,13 +148,13 @@ impl Call {
 
     /// Decodes a version that the codec lacks as the one before it. Also returns the flags that the version has added.
     pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Close> {
-        let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body).map_err(undecodable)?;
+        let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body()).map_err(undecodable)?;
         Ok((M::decode(&mut body, self.version - 1).map_err(undecodable)?, flags))
     }
 
     /// Decodes the body as an earlier version that has the same fields.
     pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Close> {
-        M::decode(&mut self.body.clone(), version).map_err(undecodable)
+        M::decode(&mut self.body(), version).map_err(undecodable)
     }
 
     pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
@@ -140,7 +173,7 @@ pub(super) fn undecodable(error: impl Display) -> Close {
     Close(format!("cannot be decoded: {error}"))
 }
 
-fn unencodable(error: &dyn Display) -> Close {
+pub(super) fn unencodable(error: &dyn Display) -> Close {
     Close(format!("the response cannot be encoded: {error}"))
 }
 

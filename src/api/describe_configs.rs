@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
-use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::large_responses::{ListResponse, TOO_LARGE};
 use super::rights::DENIED;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
@@ -25,21 +26,25 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeConfigsRequest = call.decode()?;
     let all_known = request.resources.iter().all(|one| ResourceKind::from_code(one.resource_type).is_some());
     let mut codes = Codes::new(ctx, call);
-    let (mut results, mut named_freely) = (Vec::new(), 0..MAX_NAMED_FREELY);
+    let (mut results, mut named_freely) = (ListResponse::new(ctx, call), 0..MAX_NAMED_FREELY);
     for resource in distinct(&request.resources) {
         let described = match ResourceKind::from_code(resource.resource_type).filter(|_| all_known) {
             None => Err((Refusal::InvalidRequest, "The request has an unknown resource type.".to_owned())),
             Some(ResourceKind::Group | ResourceKind::ClientMetrics) if named_freely.next().is_none() => {
                 Err((Refusal::InvalidRequest, format!("At most {MAX_NAMED_FREELY} of these fit in a request.")))
             }
-            Some(kind) => describe(ctx, call, kind, resource).await,
+            Some(kind) => match results.admit(0) {
+                Ok(()) => describe(ctx, call, kind, resource).await,
+                Err(refusal) => Err((refusal, TOO_LARGE.to_owned())),
+            },
         };
-        results.push(match described {
+        results.push(&match described {
             Ok(entries) => success(resource, entries, &request),
             Err((refusal, message)) => failure(resource, codes.of(Some(refusal)), message),
-        });
+        })?;
+        tokio::task::coop::consume_budget().await;
     }
-    call.encode(&DescribeConfigsResponse::default().with_results(results))
+    Ok(results.finish())
 }
 
 async fn describe(

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use kafka_protocol::messages::DescribeTransactionsRequest;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
-use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::large_responses::ListResponse;
 use super::rights::split;
 use crate::engine::TransactionalId;
 use crate::engine::access::{Operation, ResourceType};
@@ -24,17 +25,22 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Err(refusal) => ids.into_iter().map(|id| Err((id, refusal))).collect(),
     };
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
-    let states = described.into_iter().chain(denied.into_iter().map(Err)).map(|described| match described {
-        Ok(described) => {
-            let mut state = to_response(&catalog, described);
-            state.topics.retain(|topic| rights.may_describe(ResourceType::Topic, &topic.topic));
-            state
-        }
-        Err((id, refusal)) => TransactionState::default()
-            .with_error_code(codes.of(Some(refusal)))
-            .with_transactional_id(convert::text(id.as_str()).into()),
-    });
-    call.encode(&DescribeTransactionsResponse::default().with_transaction_states(states.collect()))
+    let mut states = ListResponse::new(ctx, call);
+    for described in described.into_iter().chain(denied.into_iter().map(Err)) {
+        let admitted = |one: TxnDescription| states.admit(0).map_err(|refusal| (one.id.clone(), refusal)).map(|()| one);
+        let state = match described.and_then(admitted) {
+            Ok(described) => {
+                let mut state = to_response(&catalog, described);
+                state.topics.retain(|topic| rights.may_describe(ResourceType::Topic, &topic.topic));
+                state
+            }
+            Err((id, refusal)) => TransactionState::default()
+                .with_error_code(codes.of(Some(refusal)))
+                .with_transactional_id(convert::text(id.as_str()).into()),
+        };
+        states.push(&state)?;
+    }
+    Ok(states.finish())
 }
 
 /// Removes duplicates and keeps the order, because each would add a whole list of partitions to the response.

@@ -27,7 +27,7 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
                 Some(_) => (Refusal::ElectionNotNeeded, "The only broker already leads the partition.".to_owned()),
                 None => (
                     Refusal::UnknownTopicOrPartition,
-                    format!("No such partition as {}-{index}", requested.topic.as_str()),
+                    format!("No such partition as {:.100}-{index}", requested.topic.as_str()),
                 ),
             };
             PartitionResult::default()

@@ -17,8 +17,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let fresh_member = ctx.broker.new_member_id(&member_id_prefix(call, &request));
     let join = join(call, &request, fresh_member);
     let (group, member) = (GroupId::from(request.group_id.as_str()), join.member.clone());
-    call.begin_waiting();
-    let joined = ctx.broker.join(group, join).await;
+    drop(request);
+    let joined = call.parked(ctx, ctx.broker.join(group, join)).await;
     let joined = joined.unwrap_or_else(|refusal| JoinReply::refused(refusal, member));
     let code = Codes::new(ctx, call).of(joined.refusal);
     call.encode(&to_response(&joined, call.version).with_error_code(code))

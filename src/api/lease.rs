@@ -1,4 +1,4 @@
-//! The memory of a request that may wait for records or for a rebalance.
+//! The memory of a request that may wait for records, for a rebalance, or for its turn to build a large response.
 //!
 //! Such a request must not keep the budgets that other requests queue for. Before it waits, it exchanges them for memory
 //! of a pool that nothing queues for.
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::large_responses::REPORTS;
 use crate::wire::Api;
 
 /// A request of up to this size needs nothing of the pool. A connection has one at a time, and connections are limited.
@@ -15,7 +16,8 @@ const SMALL_BYTES: usize = 16 << 10;
 
 /// Whether requests of this API get a [`Lease`].
 pub fn is_leased(api: Api) -> bool {
-    [Api::Fetch, Api::ShareFetch, Api::JoinGroup, Api::SyncGroup].contains(&api)
+    [Api::Fetch, Api::ShareFetch, Api::JoinGroup, Api::SyncGroup, Api::Metadata, Api::OffsetFetch].contains(&api)
+        || REPORTS.contains(&api)
 }
 
 /// Its memory is released on drop.
@@ -29,8 +31,12 @@ pub struct Lease {
 #[derive(Debug)]
 enum Held {
     /// The memory for the frame and for decoding it.
-    Working { _permits: [Option<OwnedSemaphorePermit>; 2] },
-    Waiting { _permit: OwnedSemaphorePermit },
+    Working {
+        _permits: [Option<OwnedSemaphorePermit>; 2],
+    },
+    Waiting {
+        _permit: Option<OwnedSemaphorePermit>,
+    },
 }
 
 impl Lease {
@@ -39,13 +45,22 @@ impl Lease {
         Self { bytes, waiting, held: Mutex::new(Held::Working { _permits: permits }) }
     }
 
+    pub fn is_small(&self) -> bool {
+        self.bytes <= SMALL_BYTES
+    }
+
+    /// Gives all memory back. The request must have dropped its frame and what it had decoded.
+    pub fn release(&self) {
+        *self.held.lock() = Held::Waiting { _permit: None };
+    }
+
     /// Returns false, and keeps the budgets, if the pool has no room for the request.
     pub fn begin_waiting(&self) -> bool {
         let mut held = self.held.lock();
         if matches!(*held, Held::Working { .. }) {
-            let bytes = if self.bytes <= SMALL_BYTES { 0 } else { u32::try_from(self.bytes).unwrap_or(u32::MAX) };
+            let bytes = if self.is_small() { 0 } else { u32::try_from(self.bytes).unwrap_or(u32::MAX) };
             let Ok(permit) = Arc::clone(&self.waiting).try_acquire_many_owned(bytes) else { return false };
-            *held = Held::Waiting { _permit: permit };
+            *held = Held::Waiting { _permit: Some(permit) };
         }
         true
     }

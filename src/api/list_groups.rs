@@ -1,5 +1,7 @@
 //! ListGroups (16).
 
+use std::collections::BTreeMap;
+
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -26,7 +28,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     };
     let visible =
         groups.into_iter().filter(|(id, _)| all_visible || rights.may_describe(ResourceType::Group, id.as_str()));
-    let kept = visible.filter(|(_, group)| keeps(&request, group)).map(|(id, group)| listed(&id, group));
+    // The filters may be long, and there are few combinations of state and type.
+    let mut verdicts = BTreeMap::new();
+    let mut is_kept = |group: &GroupListing| {
+        *verdicts.entry((group.state, group.group_type.name())).or_insert_with(|| keeps(&request, group))
+    };
+    let kept = visible.filter(|(_, group)| is_kept(group)).map(|(id, group)| listed(&id, group));
     let response =
         ListGroupsResponse::default().with_error_code(Codes::new(ctx, call).of(refusal)).with_groups(kept.collect());
     call.encode(&response)

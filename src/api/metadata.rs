@@ -10,7 +10,7 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
 use super::rights::Rights;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
@@ -22,6 +22,8 @@ mod tests;
 
 /// The first version that accepts topic ids. Versions 10 and 11 have the field but must not use it (M-205).
 const TOPIC_IDS_SINCE: i16 = 12;
+
+const PARTITION_BYTES: usize = 256;
 
 #[derive(Debug, PartialEq, Eq)]
 enum TopicSelection {
@@ -80,6 +82,24 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         response.cluster_authorized_operations = rights.cluster_operations();
     }
     call.encode(&response)
+}
+
+/// Estimates the memory that the existing topics take in the response.
+pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
+    let catalog = ctx.broker.catalog();
+    let partitions = match select_topics(&call.decode()?, call.version) {
+        TopicSelection::Invalid => 0,
+        TopicSelection::All => catalog.partition_count().saturating_add(catalog.len()),
+        TopicSelection::Listed(requested) => {
+            let found = requested.iter().filter_map(|requested| match requested {
+                RequestedTopic::Name(name) => catalog.topic(name),
+                RequestedTopic::Id(id) => catalog.topic_by_id(*id),
+                RequestedTopic::Neither => None,
+            });
+            found.map(|topic| topic.parts.len()).sum()
+        }
+    };
+    Ok(partitions.saturating_mul(PARTITION_BYTES))
 }
 
 /// Describes the single broker, with the address of the listener that received the request (M-209).

@@ -42,6 +42,7 @@ mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
+mod large_responses;
 pub mod lease;
 mod leave_group;
 mod list_config_resources;
@@ -121,7 +122,7 @@ impl Service for Handlers {
     }
 
     fn has_memory_waiters(&self) -> bool {
-        self.ctx.broker.reads().waiting() > 0
+        self.ctx.broker.reads().waiting() > 0 || self.ctx.broker.responses().has_waiters()
     }
 
     fn abort_count(&self) -> u64 {
@@ -130,13 +131,19 @@ impl Service for Handlers {
 }
 
 async fn handle(ctx: &Ctx, call: &Call) -> Handled {
-    let result = match (rights::denial(ctx, call), ctx.broker.faults()) {
-        (Ok(None), None) => dispatch(ctx, call).await,
-        (Ok(None), Some(faults)) => faults::handle(ctx, call, faults).await,
-        (Ok(Some(denied)), _) => Ok(denied),
-        (Err(close), _) => Err(close),
+    respond(ctx, call).await.unwrap_or_else(Handled::from)
+}
+
+async fn respond(ctx: &Ctx, call: &Call) -> HandlerResult {
+    if let Some(denied) = rights::denial(ctx, call)? {
+        return large_responses::hold(ctx, call, denied, None).await;
+    }
+    let reserved = large_responses::reserve(ctx, call).await?;
+    let handled = match ctx.broker.faults() {
+        None => dispatch(ctx, call).await?,
+        Some(faults) => faults::handle(ctx, call, faults).await?,
     };
-    result.unwrap_or_else(Handled::from)
+    large_responses::hold(ctx, call, handled, reserved).await
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]

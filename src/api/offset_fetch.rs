@@ -8,7 +8,8 @@ use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
-use super::ctx::{Call, Ctx, HandlerResult};
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::large_responses::ListResponse;
 use super::rights::{Verdict, split};
 use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
@@ -52,18 +53,31 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetFetchRequest = call.decode()?;
     let require_stable = request.require_stable;
     let mut requested = BTreeSet::new();
-    let mut found = Vec::new();
+    let (mut list, mut codes) = (ListResponse::new(ctx, call), Codes::new(ctx, call));
     let rights = call.rights(ctx);
     for query in queries(call.version, request) {
         let first = requested.insert(query.group.clone());
-        found.push(match rights.group(Operation::Describe, &query.group) {
+        let found = match rights.group(Operation::Describe, &query.group).and_then(|()| list.admit(0)) {
             Err(refusal) => refused(query, refusal),
             Ok(()) if first => look_up(ctx, call, query, require_stable).await,
             // A repeated group is refused, because each entry would add all its offsets to the response.
             Ok(()) => refused(query, Refusal::InvalidRequest),
-        });
+        };
+        if call.version < BATCHED {
+            return call.encode(&response::single_group(call.version, found, &mut codes));
+        }
+        list.push(&response::batched_group(call, found, &mut codes))?;
     }
-    response::encode(ctx, call, found)
+    Ok(list.finish())
+}
+
+/// Returns the most memory that the offsets can take in the response.
+pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
+    let partitions = |query: &GroupQuery| {
+        query.topics.as_ref().map_or(usize::MAX, |topics| topics.iter().map(|topic| topic.parts.len()).sum())
+    };
+    let all = queries(call.version, call.decode()?).iter().map(partitions).fold(0, usize::saturating_add);
+    Ok(all.saturating_mul(ctx.config.groups.offset_metadata_max_bytes.saturating_mul(2).saturating_add(256)))
 }
 
 /// Whether every group and topic that the request names may be described (T-914).

@@ -169,7 +169,7 @@ impl From<Refusal> for ProduceError {
 
 impl From<AppendRefusal> for ProduceError {
     fn from(AppendRefusal { refusal, log_start }: AppendRefusal) -> Self {
-        let at_limit = "The broker has reached its limit producers.max_ids, or memory.state_bytes for transactions.";
+        let at_limit = "The broker has reached its limit producers.max_ids or memory.state_bytes.";
         let message = (refusal == Refusal::PolicyViolation).then(|| at_limit.to_owned());
         Self { log_start: log_start.unwrap_or(-1), message, ..Self::from(refusal) }
     }

@@ -37,7 +37,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
-    ShareRequest::read(call.api, call.version, &call.body).map_err(undecodable)
+    ShareRequest::read(call.api, call.version, &call.body()).map_err(undecodable)
 }
 
 async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {

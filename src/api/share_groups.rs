@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::share_group_describe_response::{self as described, DescribedGroup};
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
-use kafka_protocol::messages::{
-    ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
-};
+use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::describe_groups::distinct;
+use super::large_responses::{ListResponse, TOO_LARGE};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::consumer::{HeartbeatReply, TopicParts};
@@ -52,9 +51,9 @@ fn answered(HeartbeatReply { member, epoch, interval_ms, assignment }: Heartbeat
 
 pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ShareGroupDescribeRequest = call.decode()?;
-    let (mut codes, mut groups) = (Codes::new(ctx, call), Vec::new());
+    let (mut codes, mut groups) = (Codes::new(ctx, call), ListResponse::new(ctx, call));
     for id in distinct(&request.group_ids) {
-        let group = match describe_one(ctx, call, &id).await {
+        let group = match describe_one(ctx, call, &id, &mut groups).await {
             Ok(group) if request.include_authorized_operations => {
                 group.with_authorized_operations(call.rights(ctx).operations(ResourceType::Group, id.as_str()))
             }
@@ -62,16 +61,23 @@ pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
             Err(refusal) => {
                 let message = format!("Group {:.255} not found, or it is not a share group.", id.as_str());
                 let message = (refusal == Refusal::GroupIdNotFound).then(|| StrBytes::from_string(message));
+                let message =
+                    message.or((refusal == Refusal::PolicyViolation).then_some(StrBytes::from_static_str(TOO_LARGE)));
                 DescribedGroup::default().with_error_code(codes.of(Some(refusal))).with_error_message(message)
             }
         };
-        groups.push(group.with_group_id(convert::text(id.as_str()).into()));
+        groups.push(&group.with_group_id(convert::text(id.as_str()).into()))?;
     }
-    call.encode(&ShareGroupDescribeResponse::default().with_groups(groups))
+    Ok(groups.finish())
 }
 
 /// One subscribed topic that the principal may not describe hides the whole group (S-919).
-async fn describe_one(ctx: &Ctx, call: &Call, id: &GroupId) -> Result<DescribedGroup, Refusal> {
+async fn describe_one(
+    ctx: &Ctx,
+    call: &Call,
+    id: &GroupId,
+    list: &mut ListResponse<'_>,
+) -> Result<DescribedGroup, Refusal> {
     let rights = call.rights(ctx);
     rights.group(Operation::Describe, id.as_str())?;
     if id.is_empty() {
@@ -79,6 +85,15 @@ async fn describe_one(ctx: &Ctx, call: &Call, id: &GroupId) -> Result<DescribedG
     }
     let (group, catalog) = (ctx.broker.share_group(id.clone()).await?, ctx.broker.catalog());
     group.subscribed_topics().iter().try_for_each(|name| rights.topic(Operation::Describe, name.as_str()))?;
+    // Every member lists all partitions of its topics, which are built and then encoded.
+    let topics = group.members().flat_map(|member| member.names.iter()).filter_map(|name| catalog.topic(name.as_str()));
+    list.admit(
+        topics
+            .map(|topic| {
+                topic.parts.len().saturating_mul(8).saturating_add(topic.name.as_str().len().saturating_mul(2))
+            })
+            .sum(),
+    )?;
     Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state_name()))
         .with_group_epoch(group.epoch())

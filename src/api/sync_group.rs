@@ -13,9 +13,9 @@ const NAMES_PROTOCOL: i16 = 5;
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: SyncGroupRequest = call.decode()?;
     let synced = if is_complete(&request, call.version) {
-        let group = GroupId::from(request.group_id.as_str());
-        call.begin_waiting();
-        ctx.broker.sync(group, sync(&request)).await.unwrap_or_else(SyncReply::refused)
+        let (group, sync) = (GroupId::from(request.group_id.as_str()), sync(&request));
+        drop(request);
+        call.parked(ctx, ctx.broker.sync(group, sync)).await.unwrap_or_else(SyncReply::refused)
     } else {
         SyncReply::refused(Refusal::InconsistentGroupProtocol)
     };

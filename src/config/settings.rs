@@ -266,7 +266,7 @@ settings! {
         unpacking_bytes: usize = 192 << 20, bytes(MIB, 1 << 42),
             "total memory for decompressing and recompressing batches";
         session_bytes: usize = 64 << 20, bytes(MIB, 1 << 42), "total memory for fetch sessions";
-        state_bytes: usize = 4 << 30, bytes(MIB, 1 << 42),
+        state_bytes: usize = 4_i64 << 30, bytes(MIB, 1 << 42),
             "total memory for topics, groups, offsets, transactional ids and ACLs";
         compaction_bytes: usize = 128 << 20, bytes(MIB, INT), "memory for the keys of one pass of compaction";
     }

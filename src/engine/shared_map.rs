@@ -97,6 +97,31 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.chunks.iter().flat_map(|chunk| chunk.iter()).map(|(key, value)| (key, value))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    pub(super) fn contains_key(&self, key: &K) -> bool {
+        self.get(key).is_some()
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
+        self.iter().map(|(key, _)| key)
+    }
+
+    pub(super) fn values(&self) -> impl Iterator<Item = &V> {
+        self.iter().map(|(_, value)| value)
+    }
+
+    /// The entries that `other` may lack or have with another value. It skips the chunks that both maps share.
+    pub(super) fn unshared<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a (K, V)> {
+        let is_shared = |chunk: &Arc<Vec<(K, V)>>| {
+            let twin = chunk.first().and_then(|(first, _)| other.chunks.get(other.chunk_of(first)));
+            twin.is_some_and(|twin| Arc::ptr_eq(twin, chunk))
+        };
+        self.chunks.iter().filter(move |chunk| !is_shared(chunk)).flat_map(|chunk| chunk.iter())
+    }
+
     /// The entries for which `order` gives `Equal`. It must agree with the order of the keys.
     pub(super) fn equal_range(&self, order: impl Fn(&K) -> Ordering) -> impl Iterator<Item = &(K, V)> {
         let before = |(key, _): &(K, V)| order(key).is_lt();

@@ -11,6 +11,7 @@ pub(super) struct Compaction {
     read_bytes: IntCounter,
     removed_bytes: IntCounter,
     dirty_bytes: IntGauge,
+    delay: IntGauge,
     uncleanable: IntGauge,
 }
 
@@ -25,6 +26,10 @@ impl Compaction {
             dirty_bytes: registrar.int_gauge(
                 "compaction_dirty_bytes",
                 "Bytes that could be compacted and were not yet, at the last check",
+            )?,
+            delay: registrar.int_gauge(
+                "compaction_delay_seconds",
+                "How long compaction has been working on the partitions that were due at its last check",
             )?,
             uncleanable: registrar.int_gauge(
                 "compaction_failed_partitions",
@@ -50,6 +55,10 @@ impl Metrics {
 
     pub fn set_dirty_bytes(&self, bytes: u64) {
         self.compaction.dirty_bytes.set(count(bytes));
+    }
+
+    pub fn set_compaction_delay(&self, ms: i64) {
+        self.compaction.delay.set(ms / 1_000);
     }
 
     pub fn set_uncleanable_partitions(&self, partitions: usize) {

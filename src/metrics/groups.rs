@@ -1,4 +1,4 @@
-//! Consumer group states and lag.
+//! Consumer group states and lag, and the memory of the coordinator's state.
 
 use std::collections::BTreeSet;
 use std::iter::Sum;
@@ -6,7 +6,7 @@ use std::iter::Sum;
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
-use super::labels::{Delivery, Label};
+use super::labels::{Delivery, KeptState, Label};
 use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
@@ -53,6 +53,8 @@ pub struct GroupGauges {
 pub(super) struct Groups {
     states: Gauges<GroupState>,
     members: IntGauge,
+    state_bytes: Gauges<KeptState>,
+    state_limit: IntGauge,
     lag: GaugeVec,
     active: GaugeVec,
     deliveries: Counters<Delivery>,
@@ -79,6 +81,12 @@ impl Groups {
         let groups = Self {
             states: registrar.gauges("groups", "Consumer groups by state", "state")?,
             members: registrar.int_gauge("group_members", "Members of all consumer groups")?,
+            state_bytes: registrar.gauges(
+                "state_bytes",
+                "Estimated memory of what clients have made the broker keep, by kind",
+                "kind",
+            )?,
+            state_limit: registrar.int_gauge("state_limit_bytes", "The setting memory.state_bytes")?,
             lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
             active: registrar.open_gauges("group_active", active, &["group"])?,
             deliveries: registrar.counters("share_deliveries_total", deliveries, "outcome")?,
@@ -151,6 +159,12 @@ impl Metrics {
         ] {
             self.groups.deliveries.add(outcome, records);
         }
+    }
+
+    /// `bytes` is in the order of the engine's `StateKind::ALL`.
+    pub fn set_state_bytes(&self, bytes: &[u64], limit: u64) {
+        KeptState::ALL.iter().zip(bytes).for_each(|(kind, bytes)| self.groups.state_bytes.set(*kind, count(*bytes)));
+        self.groups.state_limit.set(count(limit));
     }
 
     pub fn set_groups(&self, states: &[(GroupState, u64)], members: u64) {

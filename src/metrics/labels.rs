@@ -57,6 +57,16 @@ labels! {
         Exhausted = "exhausted",
     }
 
+    /// A kind of state that counts against `memory.state_bytes`.
+    KeptState {
+        Topics = "topics",
+        Groups = "groups",
+        Offsets = "offsets",
+        TransactionalIds = "transactional_ids",
+        Access = "access",
+        OpenTransactions = "open_transactions",
+    }
+
     /// The quota that a client exceeded.
     Quota {
         Produce = "producer_byte_rate",

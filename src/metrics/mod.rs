@@ -47,7 +47,7 @@ use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEnco
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
     AuthenticationResult, ConnectionRefusal, Credential, Delivery, DeniedResource, EndReason, FaultKind, FencingReason,
-    GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota,
+    GroupState, Invariant, KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota,
     SequenceError, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Frames up to this length have their own pool, so that a few long frames cannot delay every heartbeat.
+/// Requests up to this size have their own pools, so that a few large ones cannot delay every heartbeat and commit.
 const SHORT_FRAME_BYTES: usize = 64 << 10;
 
 /// Before authentication, frames up to this length are not counted, because such connections are limited in number.
@@ -19,6 +19,7 @@ const LONG_LOGINS_BYTES: usize = 2 << 20;
 pub struct RequestBudget {
     short: BytePool,
     long: BytePool,
+    decoded_short: BytePool,
     decoded: BytePool,
     /// For the requests that wait with a [`Lease`].
     waiting: BytePool,
@@ -39,7 +40,9 @@ pub(super) struct BudgetPermit(Option<OwnedSemaphorePermit>);
 /// What a request holds until its response is built.
 pub(super) enum RequestMemory {
     /// The frame's permit is bound to its bytes.
-    Decoded { _permit: BudgetPermit },
+    Decoded {
+        _permit: BudgetPermit,
+    },
     Leased(Arc<Lease>),
 }
 
@@ -50,6 +53,7 @@ impl RequestBudget {
         Self {
             short: BytePool::of(short),
             long: BytePool::of(long),
+            decoded_short: BytePool::of((limits.decoded_bytes / 4).max(SHORT_FRAME_BYTES)),
             decoded: BytePool::of(limits.decoded_bytes),
             waiting: BytePool::of(limits.decoded_bytes),
             logins: BytePool::of(LONG_LOGINS_BYTES),
@@ -69,18 +73,23 @@ impl RequestBudget {
     /// Reserves the memory that decoding allocates. The caller already holds the frame's permit and needs no third one,
     /// so these waits cannot deadlock.
     pub(super) async fn decoded(&self, bytes: usize) -> BudgetPermit {
-        self.decoded.take(bytes).await
+        let pool = if bytes <= SHORT_FRAME_BYTES { &self.decoded_short } else { &self.decoded };
+        pool.take(bytes).await
     }
 
     /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
     pub(super) fn lease(&self, permits: [BudgetPermit; 2], frame_bytes: usize, decoded_bytes: usize) -> RequestMemory {
         let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2).min(self.waiting.bytes);
-        RequestMemory::Leased(Arc::new(Lease::new(permits.map(|permit| permit.0), bytes, Arc::clone(&self.waiting.free))))
+        RequestMemory::Leased(Arc::new(Lease::new(
+            permits.map(|permit| permit.0),
+            bytes,
+            Arc::clone(&self.waiting.free),
+        )))
     }
 
-    /// Returns the free bytes of the pools for short frames, long frames and decoding.
-    pub fn free_bytes(&self) -> [usize; 3] {
-        [&self.short, &self.long, &self.decoded].map(|pool| pool.free.available_permits())
+    /// Returns the free bytes of the pools for short and long frames, and for decoding small and large requests.
+    pub fn free_bytes(&self) -> [usize; 4] {
+        [&self.short, &self.long, &self.decoded_short, &self.decoded].map(|pool| pool.free.available_permits())
     }
 }
 

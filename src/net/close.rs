@@ -41,6 +41,10 @@ pub enum CloseReason {
         client: String,
         why: Malformed,
     },
+    #[error(
+        "{api} from client {client:?} has too many entries or too long names for memory.decoding_bytes; send it in parts, or give the broker more memory"
+    )]
+    TooLarge { api: Api, client: String },
     /// A handler returned [`crate::api::service::Handled::Close`], or the rest of a response cannot be read from its
     /// file.
     #[error("{0}")]
@@ -75,7 +79,7 @@ impl CloseReason {
             }
             Self::BadFrame(FrameError::UnknownApi(_)) => "unknown_api",
             Self::BadFrame(FrameError::UnsupportedVersion { .. }) => "unsupported_version",
-            Self::Malformed { .. } => "malformed",
+            Self::Malformed { .. } | Self::TooLarge { .. } => "malformed",
             Self::Refused(_) => "refused",
             Self::ResponseTooLong(_) => "long_answer",
             Self::Denied(denial) => denial.labels().0,
@@ -90,6 +94,7 @@ impl CloseReason {
             | Self::SlowReader
             | Self::BadFrame(_)
             | Self::Malformed { .. }
+            | Self::TooLarge { .. }
             | Self::Refused(_)
             | Self::Denied(_)
             | Self::ResponseTooLong(_) => false,

@@ -89,6 +89,7 @@ where
         | CloseReason::SlowReader
         | CloseReason::BadFrame(_)
         | CloseReason::Malformed { .. }
+        | CloseReason::TooLarge { .. }
         | CloseReason::Refused(_)
         | CloseReason::ResponseTooLong(_) => return reason,
     };

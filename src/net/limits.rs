@@ -4,6 +4,9 @@ use crate::config::{Config, Net};
 use crate::wire::frame::FrameLimits;
 use std::time::Duration;
 
+/// This allows the most elements that may be decoded, in a frame of the greatest length.
+const MAX_WORK_BYTES: usize = 384 << 20;
+
 #[derive(Debug, Clone)]
 pub struct NetLimits {
     pub frame: FrameLimits,
@@ -45,6 +48,11 @@ impl NetLimits {
             linger: Duration::from_millis(500),
             drain: Duration::from_secs(3),
         }
+    }
+
+    /// The most that handling one request may allocate. Such a request has the budget for decoding to itself.
+    pub(super) fn max_work_bytes(&self) -> usize {
+        self.decoded_bytes.saturating_mul(4).min(MAX_WORK_BYTES)
     }
 
     /// The time for the TLS handshake and the SASL exchange together (V-147).

@@ -173,7 +173,8 @@ async fn read_request<R: AsyncRead + Unpin>(
         Ok(read) => read?,
         Err(_late) => return Err(CloseReason::SlowFrame(time)),
     };
-    let (frame, unbound) = if is_leased(kind.api()) { (bytes.freeze(), Some(memory)) } else { (memory.bind(bytes), None) };
+    let (frame, unbound) =
+        if is_leased(kind.api()) { (bytes.freeze(), Some(memory)) } else { (memory.bind(bytes), None) };
     let (api, version) = match kind {
         FrameKind::Request(api, version) => (api, version),
         FrameKind::LongProduce(version) => (Api::Produce, version),
@@ -182,30 +183,30 @@ async fn read_request<R: AsyncRead + Unpin>(
             return Ok(FrameAction::Respond { api: Api::ApiVersions, version: 0, correlation_id, body });
         }
     };
-    let (request, decoded_bytes) = parse_request(api, version, frame, net)?;
-    let decoded = reader.while_connected(net.budget.decoded(decoded_bytes), Some(&request)).await?;
+    let (request, size) = parse_request(api, version, frame, net)?;
+    let decoded = reader.while_connected(net.budget.decoded(size.work_bytes), Some(&request)).await?;
     let memory = match unbound {
-        Some(frame) => net.budget.lease([frame, decoded], length, decoded_bytes),
+        Some(frame) => net.budget.lease([frame, decoded], length, size.decoded_bytes),
         None => RequestMemory::Decoded { _permit: decoded },
     };
     Ok(FrameAction::Dispatch { request, memory, is_long })
 }
 
-/// Returns the request in a frame, and the number of bytes that decoding it may allocate.
+/// Returns the request in a frame, and what handling it may allocate.
 pub(super) fn parse_request(
     api: Api,
     version: i16,
     mut body: Bytes,
     net: &Network,
-) -> Result<(Incoming, usize), CloseReason> {
+) -> Result<(Incoming, guard::BodySize), CloseReason> {
     let malformed = |client: Option<&str>, why| CloseReason::Malformed { api, version, client: shorten(client), why };
     let head = header::take_request(api, version, &mut body).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
-    if passed.decoded_bytes > net.limits.decoded_bytes {
-        return Err(malformed(head.client_id.as_deref(), Malformed::TooManyElements));
+    if passed.decoded_bytes > net.limits.decoded_bytes || passed.work_bytes > net.limits.max_work_bytes() {
+        return Err(CloseReason::TooLarge { api, client: shorten(head.client_id.as_deref()) });
     }
     let request = Incoming { api, version, correlation_id: head.correlation_id, client_id: head.client_id, body };
-    Ok((request, passed.decoded_bytes))
+    Ok((request, passed))
 }
 
 /// Reads the correlation id of an ApiVersions request of an unknown version.

@@ -20,8 +20,11 @@ use crate::runtime::router::PendingReply;
 
 // ---- Topics and partitions ----
 
-/// A request that deletes more topics takes several turns, so that transactions can commit in between.
-const TOPICS_PER_TURN: usize = 50;
+/// The most topics or groups that one command deletes.
+const DELETED_AT_ONCE: usize = 256;
+
+/// A result for each item.
+type Deleted<Done> = Vec<Result<Done, Refusal>>;
 
 impl Broker {
     /// CreateTopics, with a result for each name. The random topic ids are generated here.
@@ -42,15 +45,30 @@ impl Broker {
         &self,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        let mut results = Vec::with_capacity(keys.len());
-        for some in keys.chunks(TOPICS_PER_TURN) {
-            match self.request(Command::DeleteTopics(some.to_vec())).await {
-                Ok(reply) => results.extend(expect_reply!(Reply::Deleted, reply)?),
+        self.in_turns(&keys, Command::DeleteTopics, |reply| expect_reply!(Reply::Deleted, reply)).await
+    }
+
+    /// Repeats a command that handles only the first of its items, so that transactions can commit in between.
+    async fn in_turns<Item: Clone, Done>(
+        &self,
+        items: &[Item],
+        command: fn(Vec<Item>) -> Command,
+        unpack: fn(Reply) -> Result<Deleted<Done>, Refusal>,
+    ) -> Result<Deleted<Done>, Refusal> {
+        let mut results = Vec::with_capacity(items.len());
+        while let Some(some) = items.get(results.len()..).and_then(|rest| rest.chunks(DELETED_AT_ONCE).next()) {
+            match self.request(command(some.to_vec())).await.and_then(unpack) {
+                Ok(more) => results.extend(more),
                 Err(refusal) if results.is_empty() => return Err(refusal),
-                Err(refusal) => results.extend(some.iter().map(|_| Err(refusal))),
+                Err(refusal) => results.resize_with(items.len(), || Err(refusal)),
             }
         }
         Ok(results)
+    }
+
+    /// Puts `memory.state_bytes` into effect.
+    pub async fn limit_state(&self, bytes: usize) -> Result<(), Refusal> {
+        self.request(Command::LimitState(bytes)).await.map(drop)
     }
 
     /// CreatePartitions, with a result for each name in order of first appearance.
@@ -130,7 +148,7 @@ impl Broker {
 
     /// DeleteGroups, with a result for each group in request order.
     pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        expect_reply!(Reply::Each, self.request(Command::DeleteGroups(ids)).await?)
+        self.in_turns(&ids, Command::DeleteGroups, |reply| expect_reply!(Reply::Each, reply)).await
     }
 
     /// OffsetDelete (G-466), with a result for each partition in request order.

@@ -31,6 +31,7 @@ use crate::runtime::fetch_sessions::FetchSessions;
 use crate::runtime::log_reads::Reads;
 use crate::runtime::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
 use crate::runtime::quotas::Throttling;
+use crate::runtime::response_memory::ResponseMemory;
 use crate::runtime::router::{PendingReply, Router};
 
 pub use crate::runtime::readable::Readable;
@@ -57,6 +58,7 @@ pub struct Broker {
     identity: Identity,
     defaults: Defaults,
     pub(super) reads: Reads,
+    responses: ResponseMemory,
     pub(super) fetches: FetchSessions,
     pub(super) denials: Denials,
     pub(super) throttling: Throttling,
@@ -87,6 +89,7 @@ impl Broker {
             identity,
             defaults,
             reads: Reads::of(memory.answer_bytes),
+            responses: ResponseMemory::of(memory.answer_bytes),
             fetches: FetchSessions::of(memory.session_bytes),
             denials: Denials::default(),
             throttling: Throttling::default(),
@@ -110,6 +113,10 @@ impl Broker {
     #[must_use]
     pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
         Self { connected, ..self }
+    }
+
+    pub fn responses(&self) -> &ResponseMemory {
+        &self.responses
     }
 
     pub fn connected(&self) -> &ConnectedClients {

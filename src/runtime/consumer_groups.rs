@@ -23,7 +23,7 @@ impl Broker {
         request: HeartbeatRequest,
         permissions: impl Fn() -> Permissions,
     ) -> Result<HeartbeatReply, HeartbeatError> {
-        let mut request = Arc::new(request);
+        let mut request = Arc::new(HeartbeatRequest { viewer: permissions().viewer().into(), ..request });
         loop {
             let command = Command::ConsumerHeartbeat(group.clone(), Arc::clone(&request));
             let outcome = expect_reply!(Reply::ConsumerHeartbeat, self.request(command).await?)?;
@@ -36,7 +36,11 @@ impl Broker {
                 }
                 // No reply overtakes an update of topics or ACLs, so both are at least as new as `revision` here.
                 HeartbeatOutcome::NeedsMatch { pattern, revision } => {
-                    let topics = self.matching_topics(&pattern, &permissions()).await?;
+                    let permissions = permissions();
+                    let (topics, viewer) =
+                        (self.matching_topics(&pattern, &permissions).await?, permissions.viewer().into());
+                    // The permissions may have changed since the request arrived.
+                    Arc::make_mut(&mut request).viewer = viewer;
                     Arc::make_mut(&mut request).matched = Some(MatchedTopics { pattern, revision, topics });
                 }
             }

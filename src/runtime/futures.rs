@@ -2,8 +2,10 @@
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::task::Poll;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 /// Starts `work` on a blocking thread, and fails only if it panics or the runtime ends first. Unlike `spawn_blocking`,
@@ -20,20 +22,52 @@ enum Part<F: Future> {
     Done(F::Output),
 }
 
+/// Up to this many futures are all polled whenever one is woken.
+const FEW: usize = 16;
+
+/// The positions of the futures that were woken, and the task that awaits them.
+type Woken = Mutex<(Vec<usize>, Waker)>;
+
+struct PartWaker(Arc<Woken>, usize);
+
+impl Wake for PartWaker {
+    fn wake(self: Arc<Self>) {
+        let task = {
+            let mut woken = self.0.lock();
+            woken.0.push(self.1);
+            woken.1.clone()
+        };
+        task.wake();
+    }
+}
+
+impl<F: Future> Part<F> {
+    /// Returns whether this call has completed it.
+    fn poll(&mut self, context: &mut Context<'_>) -> bool {
+        let Self::Running(future) = self else { return false };
+        let Poll::Ready(output) = future.as_mut().poll(context) else { return false };
+        *self = Self::Done(output);
+        true
+    }
+}
+
 /// Awaits all futures and returns their outputs in order. The first poll starts all of them, in order.
 pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.into_iter().map(|future| Part::Running(Box::pin(future))).collect();
+    let mut running = parts.len();
+    let woken = (running > FEW).then(|| Arc::new(Woken::new(((0..running).collect(), Waker::noop().clone()))));
     poll_fn(|context| {
-        let mut running = false;
-        for part in &mut parts {
-            if let Part::Running(future) = part {
-                match future.as_mut().poll(context) {
-                    Poll::Ready(output) => *part = Part::Done(output),
-                    Poll::Pending => running = true,
-                }
+        if let Some(woken) = &woken {
+            let (due, _) = std::mem::replace(&mut *woken.lock(), (Vec::new(), context.waker().clone()));
+            for at in due {
+                let waker = Waker::from(Arc::new(PartWaker(Arc::clone(woken), at)));
+                running -=
+                    usize::from(parts.get_mut(at).is_some_and(|part| part.poll(&mut Context::from_waker(&waker))));
             }
+        } else {
+            parts.iter_mut().for_each(|part| running -= usize::from(part.poll(context)));
         }
-        if running { Poll::Pending } else { Poll::Ready(()) }
+        if running > 0 { Poll::Pending } else { Poll::Ready(()) }
     })
     .await;
     let done = |part| match part {

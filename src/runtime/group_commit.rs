@@ -289,7 +289,7 @@ impl GroupCommit {
     }
 
     /// How many transactions were under way after the coordinator's last turn.
-    fn transactions(&self) -> usize {
+    pub(super) fn transactions(&self) -> usize {
         self.transactions.load(Ordering::Relaxed)
     }
 

@@ -172,6 +172,8 @@ pub enum Command {
         id: TransactionalId,
     },
     Fault(crate::runtime::faults::CoordinatorFault),
+    /// Sets the limit on the memory of the state.
+    LimitState(usize),
     Query(StateQuery),
     /// JoinGroup.
     Join(GroupId, Box<JoinRequest>),

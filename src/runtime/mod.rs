@@ -47,6 +47,7 @@ pub mod quotas;
 pub mod readable;
 pub mod readiness;
 pub mod recovery;
+pub mod response_memory;
 pub mod retention;
 pub mod router;
 pub mod scrubber;

@@ -50,11 +50,11 @@ impl WarningLog {
 
     fn state_is_full(&self, kind: StateKind, name: &str, now: Now) {
         let what = match kind {
-            StateKind::Topics => "new partitions",
-            StateKind::Groups => "a new group, member or subscription",
+            StateKind::Topics => "new partitions or topic configs",
+            StateKind::Groups => "a new group, member, subscription or assignment",
             StateKind::Offsets => "new offsets",
             StateKind::TransactionalIds => "a new transactional id",
-            StateKind::Acls => "a new ACL",
+            StateKind::Access => "a new ACL, credential or quota",
             StateKind::OpenTransactions => "more partitions or offsets in open transactions",
         };
         if let Some(silenced) = self.admits(what, now) {
@@ -70,8 +70,8 @@ impl WarningLog {
 
     /// Explains why a partition refused a new producer.
     pub fn producer_limit_reached(&self, part: PartitionId, producer_id: i64, now: Now) {
-        let what = "a partition refused a new producer with POLICY_VIOLATION because producers.max_ids is reached; \
-                    reuse producers, lower producers.id_expiration_ms or raise the limit";
+        let what = "a partition refused a new producer with POLICY_VIOLATION because producers.max_ids or \
+                    memory.state_bytes is reached; reuse producers, lower producers.id_expiration_ms or raise the limit";
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(part = part.0, producer_id, silenced, "{what}");
         }

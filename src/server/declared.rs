@@ -10,7 +10,8 @@ use crate::runtime::declared::{invalid_topic, topic_spec};
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     declare_topics(broker, &config.create_topics).await?;
-    declared_access::declare(broker, config).await
+    declared_access::declare(broker, config).await?;
+    broker.limit_state(config.memory.state_bytes).await.map_err(failed)
 }
 
 /// Applies the differences between the declarations and the catalog. All are validated before any is applied.

@@ -49,7 +49,8 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
         transactional_ids: config.transactions.max_ids,
         acls: config.acl.max_acls,
         users: config.sasl.max_users,
-        state_bytes: config.memory.state_bytes,
+        // It applies once the declarations are stored, so that a full state never keeps the broker from starting.
+        state_bytes: 0,
     }
 }
 
@@ -67,6 +68,7 @@ pub(super) fn partition_settings(
         config: Arc::new(config.clone()),
         checkpoint_bytes: CHECKPOINT_BYTES,
         unverified: Arc::default(),
+        producers: Arc::default(),
         commits: Arc::new(commits),
         events,
         space,

@@ -31,6 +31,7 @@ mod hostile;
 mod journal;
 mod large_fetches;
 mod late_end_txn;
+mod limits;
 mod listeners;
 mod names;
 mod operators;

@@ -224,6 +224,47 @@ fn a_waiting_fetch_is_woken_by_all_that_makes_records_available() {
 }
 
 #[test]
+fn a_waiting_fetch_is_woken_by_a_change_of_its_groups_configs() {
+    for (key, before, after, expected) in [
+        ("share.partition.max.record.locks", "100", "101", 100..=100),
+        ("share.isolation.level", "read_committed", "read_uncommitted", 0..=100),
+    ] {
+        let broker = TestBroker::start();
+        let mut admin = prepare(broker.connect(), &[(key, before)]);
+        let producer = admin.owner("x");
+        assert_eq!(admin.add_partitions("x", producer, &[("t", 0)]), [0]);
+        assert_eq!(admin.produce("t", 0, Some("x"), &Batch::transactional(producer, 0, 101)).code, 0);
+        let mut worker = Worker::join(broker.connect(), "a");
+        worker.fetch(500);
+        let waiting = worker.send(&[], 500, LONG_WAIT);
+        assert_eq!(Worker::join(broker.connect(), "b").fetch(1), []);
+        assert_eq!(admin.alter_keys((GROUP_RESOURCE, "g"), &[(key, 0, Some(after))]), 0);
+        assert_eq!(worker.receive(waiting), [(expected, 1)], "{key}");
+    }
+}
+
+#[test]
+fn aborted_records_and_markers_cost_neither_a_lock_nor_a_poll() {
+    for (transactions, records) in [(1, 5_000), (30, 200), (120, 1)] {
+        let broker = TestBroker::start();
+        let configs = [("share.isolation.level", "read_committed"), ("share.partition.max.record.locks", "100")];
+        let mut client = prepare(broker.connect(), &configs);
+        client.produce("t", 0, None, &Batch::plain(1));
+        let mut worker = Worker::join(broker.connect(), "a");
+        assert_eq!(worker.fetch(1), [(0..=0, 1)]);
+        let producer = client.owner("x");
+        for number in 0..transactions {
+            assert_eq!(client.add_partitions("x", producer, &[("t", 0)]), [0]);
+            let batch = Batch::transactional(producer, number * records, usize::try_from(records).unwrap());
+            assert_eq!(client.produce("t", 0, Some("x"), &batch).code, 0);
+            client.end_txn_surely("x", producer, false);
+        }
+        let last = client.produce("t", 0, None, &Batch::plain(1)).base_offset;
+        assert_eq!(worker.fetch(500), [(last..=last, 1)], "G-705: {transactions} transactions of {records}");
+    }
+}
+
+#[test]
 fn read_committed_gets_all_of_a_transaction_or_none() {
     let broker = TestBroker::start();
     let mut client = prepare(broker.connect(), &[("share.isolation.level", "read_committed")]);

@@ -4,6 +4,7 @@ mod duellist;
 mod feeder;
 mod processor;
 mod producer;
+pub(crate) mod queue;
 mod raw;
 
 use std::collections::BTreeMap;
@@ -34,7 +35,10 @@ pub(crate) struct Run {
     /// The broker's direct address.
     pub(crate) broker: SocketAddr,
     pub(crate) history: Mutex<History>,
+    pub(crate) queue: Mutex<queue::Ledger>,
     pub(crate) gate: Gate,
+    /// The `group.protocol` of `processor-b`. The other members are classic.
+    pub(crate) group_protocol: String,
     /// Whether the broker offers transaction version 2, which only raw clients know.
     pub(crate) offers_version_2: bool,
     /// How many transactions raw clients have ended with that version.
@@ -60,9 +64,13 @@ trait Client {
 }
 
 pub(crate) fn names(count: usize) -> Vec<String> {
-    (0..count).map(|n| format!("{}-{}", KINDS[n % KINDS.len()], n / KINDS.len())).collect()
+    (0..count)
+        .map(|n| format!("{}-{}", KINDS[n % KINDS.len()], n / KINDS.len()))
+        .chain(QUEUE.map(str::to_owned))
+        .collect()
 }
 
+const QUEUE: [&str; 3] = ["enqueuer-0", "worker-0", "worker-1"];
 const KINDS: [&str; 6] = ["processor-a", "duellist-a", "feeder", "processor-b", "duellist-b", "raw"];
 
 /// Runs the named client until the run ends.
@@ -72,6 +80,8 @@ pub(crate) fn work(run: &Run, name: &str, number: u64) {
     let Some((kind, pair)) = name.rsplit_once('-') else { return };
     let mut client: Box<dyn Client + '_> = match kind {
         "feeder" => Box::new(feeder::Feeder::new(run, name, dice)),
+        "enqueuer" => Box::new(queue::Enqueuer::new(run, name, dice)),
+        "worker" => Box::new(queue::Worker::new(run, name, Some(dice))),
         "raw" => Box::new(raw::Raw::new(run, name, dice)),
         "duellist-a" | "duellist-b" => Box::new(duellist::Duellist::new(run, name, &format!("duel-{pair}"), dice)),
         _ => Box::new(processor::Processor::new(run, name, dice)),

@@ -56,7 +56,7 @@ impl<'a> Processor<'a> {
     /// Returns the partitions and offsets to process next. Records polled before a rebalance are read again from the
     /// committed offset.
     fn poll_batch(&mut self) -> Vec<(i32, i64)> {
-        let consumer = self.consumer.get_or_insert_with(|| member(self.run));
+        let consumer = self.consumer.get_or_insert_with(|| member(self.run, &self.name));
         let mut batch = Vec::new();
         while batch.len() < RECORDS {
             let polled = consumer.poll(SILENCE);
@@ -154,16 +154,19 @@ impl Client for Processor<'_> {
     }
 }
 
-fn member(run: &Run) -> BaseConsumer<Assignment> {
+fn member(run: &Run, name: &str) -> BaseConsumer<Assignment> {
     let mut config = librdkafka::client(&run.bootstrap());
     config
         .set("group.id", GROUP)
         .set("enable.auto.commit", "false")
         .set("isolation.level", "read_committed")
         .set("auto.offset.reset", "earliest")
-        .set("fetch.wait.max.ms", "20")
-        .set("heartbeat.interval.ms", "300")
-        .set("session.timeout.ms", "3000");
+        .set("fetch.wait.max.ms", "20");
+    if run.group_protocol == "consumer" && name.starts_with("processor-b") {
+        config.set("group.protocol", "consumer");
+    } else {
+        config.set("heartbeat.interval.ms", "300").set("session.timeout.ms", "3000");
+    }
     let consumer: BaseConsumer<Assignment> = config.create_with_context(Assignment::default()).unwrap();
     consumer.subscribe(&[Topic::In.name()]).unwrap();
     consumer

@@ -28,6 +28,8 @@ pub(crate) enum AnomalyKind {
     FencedWrite,
     /// A consumer skipped a visible record.
     Missed,
+    /// A share group got a record after an acknowledged accept.
+    Redelivered,
     /// The broker exited, failed to start, or returned a fatal error instead of a retriable one.
     Broker,
 }

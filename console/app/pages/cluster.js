@@ -48,7 +48,7 @@ export function Cluster() {
         ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
         ['A commit is answered', 'when readers can see it'], ['Copies', 'one', 'there is no replication'],
       ]} />`}</section>
-      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', SECURITY[broker.security], html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
+      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], broker.counts.state_bytes !== undefined && ['Memory for state', size(broker.counts.state_bytes), `of ${size(broker.counts.state_limit_bytes ?? 0)}, for topics, groups, offsets and ids`], ['Security', SECURITY[broker.security], html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
       <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}
       <details><summary>Kafka requests it answers</summary><${Table} caption="Requests" columns=${REQUESTS} items=${broker.apis} keyOf="name" /></details>`}`;
 }

@@ -74,6 +74,9 @@ pub(super) async fn read(
     limits: &FetchLimits,
 ) -> Vec<FetchData> {
     let bytes_needed = bytes_needed(targets, &states, limits);
+    if bytes_needed > 0 && ctx.broker.reads().waiting() > 0 {
+        call.begin_waiting();
+    }
     let mut reserved = match bytes_needed {
         0 => None,
         bytes_needed => Some(ctx.broker.reads().reserve(bytes_needed).await),

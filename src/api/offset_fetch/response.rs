@@ -9,7 +9,7 @@ use kafka_protocol::messages::{GroupId, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::{BATCHED, GroupLookup, RefusedGroup, Topic};
-use crate::api::ctx::{Call, Codes, Ctx, HandlerResult};
+use crate::api::ctx::{Call, Codes};
 use crate::api::topic_keys::echoed;
 use crate::engine::Refusal;
 use crate::engine::coordinator::offsets::OffsetLookup;
@@ -45,22 +45,7 @@ impl PartitionEntry {
     }
 }
 
-pub(super) fn encode(ctx: &Ctx, call: &Call, found: Vec<GroupLookup>) -> HandlerResult {
-    let mut codes = Codes::new(ctx, call);
-    let response = if call.version < BATCHED {
-        // These versions have exactly one group.
-        found
-            .into_iter()
-            .next()
-            .map_or_else(OffsetFetchResponse::default, |one| single_group(call.version, one, &mut codes))
-    } else {
-        let groups = found.into_iter().map(|one| batched_group(call, one, &mut codes)).collect();
-        OffsetFetchResponse::default().with_groups(groups)
-    };
-    call.encode(&response)
-}
-
-fn single_group(version: i16, found: GroupLookup, codes: &mut Codes<'_>) -> OffsetFetchResponse {
+pub(super) fn single_group(version: i16, found: GroupLookup, codes: &mut Codes<'_>) -> OffsetFetchResponse {
     let (topics, refusal) = entries(version, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let entry = |entry: PartitionEntry| {
@@ -77,7 +62,7 @@ fn single_group(version: i16, found: GroupLookup, codes: &mut Codes<'_>) -> Offs
     response.with_error_code(codes.of(refusal))
 }
 
-fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
+pub(super) fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
     let (topics, refusal) = entries(BATCHED, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let entry = |entry: PartitionEntry| {

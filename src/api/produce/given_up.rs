@@ -21,7 +21,7 @@ impl<'a> Interest<'a> {
     /// Fails with what becomes of the request if none of the batches may be stored.
     pub(super) fn check(&self, validated: &[Validated]) -> Result<(), Handled> {
         let presence = &self.call.peer.state.presence;
-        if presence.is_gone() && !unacked::is_body(self.call.version, &self.call.body) {
+        if presence.is_gone() && !unacked::is_body(self.call.version, &self.call.body()) {
             return Err(Handled::Nothing);
         }
         let producer_id = validated.iter().find_map(|validated| match validated {

@@ -319,7 +319,8 @@ impl Reader<'_> {
             return Ok(None);
         }
         let batches = bytes.clone();
-        let describe = move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
+        let describe =
+            move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
         let offer = if Offer::takes_long(&bytes) {
             self.ctx.broker.codec_pool().work(move |_| Some(describe())).await.ok_or(Refusal::KafkaStorageError)??
         } else {

@@ -37,6 +37,11 @@ impl ScramCredential {
         };
         Err((Refusal::UnacceptableCredential, why))
     }
+
+    /// Estimates its memory.
+    pub fn bytes(&self, user: &str) -> usize {
+        user.len().saturating_add(self.salt.len()).saturating_mul(2).saturating_add(512)
+    }
 }
 
 impl fmt::Debug for ScramCredential {

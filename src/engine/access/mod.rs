@@ -46,8 +46,10 @@ pub struct Access {
     acls: SharedMap<Arc<Acl>, Host>,
     /// The same ACLs, sorted by principal first.
     by_principal: SharedMap<(Arc<str>, Arc<Acl>), Host>,
-    /// The sum of [`Acl::bytes`].
-    acl_bytes: usize,
+    /// The estimated memory of ACLs and credentials.
+    bytes: usize,
+    /// The number of ACLs that do not apply to every host.
+    acls_with_hosts: usize,
     /// Every user in here has at least one credential.
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
@@ -87,8 +89,9 @@ impl Access {
         self.acls.len()
     }
 
-    pub fn acl_bytes(&self) -> usize {
-        self.acl_bytes
+    /// Estimates the memory of ACLs, credentials and quotas.
+    pub fn bytes(&self) -> usize {
+        self.bytes.saturating_add(self.quotas.bytes())
     }
 
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
@@ -135,7 +138,8 @@ impl Access {
 
     pub(super) fn insert_acl(&mut self, acl: Arc<Acl>) {
         if !self.contains(&acl) {
-            self.acl_bytes = self.acl_bytes.saturating_add(acl.bytes());
+            self.bytes = self.bytes.saturating_add(acl.bytes());
+            self.acls_with_hosts = self.acls_with_hosts.saturating_add((acl.host != "*").into());
         }
         let host = Host::parse(&acl.host).unwrap_or(Host::Name);
         self.by_principal.insert((acl.principal.as_str().into(), Arc::clone(&acl)), host);
@@ -144,7 +148,8 @@ impl Access {
 
     pub(super) fn remove_acl(&mut self, acl: &Arc<Acl>) {
         if self.contains(acl) {
-            self.acl_bytes = self.acl_bytes.saturating_sub(acl.bytes());
+            self.bytes = self.bytes.saturating_sub(acl.bytes());
+            self.acls_with_hosts = self.acls_with_hosts.saturating_sub((acl.host != "*").into());
         }
         self.by_principal.remove(&(Arc::from(acl.principal.as_str()), Arc::clone(acl)));
         self.acls.remove(acl);
@@ -156,6 +161,9 @@ impl Access {
         mechanism: ScramMechanism,
         credential: Option<ScramCredential>,
     ) {
+        let sizes = [self.credential(user, mechanism), credential.as_ref()];
+        let [before, after] = sizes.map(|credential| credential.map_or(0, |credential| credential.bytes(user)));
+        self.bytes = self.bytes.saturating_sub(before).saturating_add(after);
         let mut all = self.users.get(user).map(|all| all.to_vec()).unwrap_or_default();
         all.retain(|(stored, _)| *stored != mechanism);
         all.extend(credential.map(|credential| (mechanism, credential)));

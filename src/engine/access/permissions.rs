@@ -52,6 +52,13 @@ impl Permissions {
         self.0.is_none()
     }
 
+    /// Returns a text that is equal only for callers with the same permissions.
+    pub fn viewer(&self) -> String {
+        let Some(Restricted { access, principal, address, .. }) = &self.0 else { return String::new() };
+        let names_hosts = access.acls_with_hosts > 0;
+        format!("{:?} {principal:?}", names_hosts.then_some(address))
+    }
+
     /// Whether the operation is allowed on the resource, which need not exist.
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.0.as_ref().is_none_or(|caller| caller.allows(operation, (resource_type, PatternType::Literal, name)))

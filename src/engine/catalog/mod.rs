@@ -68,6 +68,8 @@ pub struct Catalog {
     flattened: SharedMap<TopicName, TopicName>,
     /// The names that are not all in lower case, by [`names::case_key`].
     capitalized: SharedMap<TopicName, TopicName>,
+    /// The sum of [`TopicSettings::bytes`].
+    config_bytes: usize,
 }
 
 impl Catalog {
@@ -113,6 +115,10 @@ impl Catalog {
         self.parts.len()
     }
 
+    pub fn config_bytes(&self) -> usize {
+        self.config_bytes
+    }
+
     /// Returns a catalog with `topic` added. It replaces any topic with the same name or id, including its partitions.
     #[must_use]
     pub fn with(&self, topic: Topic) -> Self {
@@ -156,6 +162,8 @@ impl Catalog {
         if let Some(key) = names::case_key(topic.name.as_str()) {
             self.capitalized.insert(TopicName::from(key), topic.name.clone());
         }
+        let replaced = self.by_name.get(&topic.name).map_or(0, |old| old.settings.bytes());
+        self.config_bytes = self.config_bytes.saturating_sub(replaced).saturating_add(topic.settings.bytes());
         self.by_id.insert(topic.id, Arc::clone(&topic));
         self.by_name.insert(topic.name.clone(), topic);
     }
@@ -169,6 +177,7 @@ impl Catalog {
     }
 
     fn drop_topic(&mut self, topic: &Topic) {
+        self.config_bytes = self.config_bytes.saturating_sub(topic.settings.bytes());
         self.by_name.remove(&topic.name);
         self.by_id.remove(&topic.id);
         for part in &topic.parts {

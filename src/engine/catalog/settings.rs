@@ -113,6 +113,11 @@ impl TopicSettings {
         self.given.iter().map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
+    /// Estimates their memory. Texts count twice, because startup holds their rows too.
+    pub fn bytes(&self) -> usize {
+        self.iter().map(|(key, value)| key.len().saturating_add(value.len()).saturating_add(64).saturating_mul(2)).sum()
+    }
+
     /// Returns the override of this key.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.given.get(name).map(String::as_str)

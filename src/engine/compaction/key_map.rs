@@ -61,7 +61,22 @@ impl KeyMap {
     }
 
     pub fn get(&self, key: &KeyId) -> Option<Offset> {
-        let at = self.find(key.bytes()).1?;
+        self.offset_at(self.find(key.bytes()).1?)
+    }
+
+    /// Passes the encoded keys and their offsets to `take` in the order of the keys, and empties the map.
+    pub fn drain<E>(&mut self, mut take: impl FnMut(&[u8], Offset) -> Result<(), E>) -> Result<(), E> {
+        let mut used = std::mem::replace(&mut self.slots, vec![0; FIRST_SLOTS]);
+        used.retain(|slot| *slot != 0);
+        let entry = |slot: &u32| usize::try_from(*slot).unwrap_or(0).saturating_sub(1);
+        used.sort_unstable_by_key(|slot| self.key_at(entry(slot)));
+        let taken = used.iter().map(entry).try_for_each(|at| take(self.key_at(at), self.offset_at(at).unwrap_or(0)));
+        self.entries.clear();
+        self.keys = 0;
+        taken
+    }
+
+    fn offset_at(&self, at: usize) -> Option<Offset> {
         self.entries.get(at..)?.first_chunk().copied().map(Offset::from_ne_bytes)
     }
 

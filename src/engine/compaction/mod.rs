@@ -1,15 +1,18 @@
 //! The rules of log compaction (T-550 to T-558): when a log is due, and which records stay.
 //!
 //! A *pass* first reads the *dirty* records, which no earlier pass has covered, into a [`KeyMap`]. It then sends every
-//! batch from the start of the log through a [`Sieve`]. If the map fills up, the next pass continues from there.
+//! batch from the start of the log through a [`Sieve`]. If the map fills up, the pass sorts the keys on disk instead, and
+//! notes which records are [`Superseded`].
 
 mod key_map;
 mod progress;
 mod sieve;
+mod superseded;
 
 pub use key_map::KeyMap;
 pub use progress::Progress;
 pub use sieve::{Fate, LastWrite, Place, Sieve, SieveError, SieveRules};
+pub use superseded::Superseded;
 
 use crate::engine::Offset;
 use crate::engine::catalog::LogSettings;

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::KeyMap;
+use super::{KeyMap, Superseded};
 use crate::engine::batch::recompress::Recompressed;
 use crate::engine::batch::thin::{Survivors, each_record, header_only, thin};
 use crate::engine::batch::{Header, RecordsError};
 use crate::engine::{Epoch, Offset};
+use crate::known_bugs::{Bug, is_in};
 
 /// A rewritten batch may be this much larger than twice the original, whose producer may have compressed it better.
 const MAX_GROWTH_BYTES: usize = 16 << 20;
@@ -27,6 +28,8 @@ pub enum LastWrite {
 pub struct SieveRules {
     /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
     pub map: KeyMap,
+    /// What takes the place of `map` if that is too small.
+    pub superseded: Superseded,
     pub map_end: Offset,
     /// The offset up to which earlier passes have compacted the log.
     pub clean_end: Offset,
@@ -48,6 +51,8 @@ pub struct Place {
     /// Whether the batch is the last of the segment that is being written. It always stays, at least as a header. Each
     /// segment thus ends where the next begins, and a consumer always gets a batch that moves it on (T-556).
     pub ends_segment: bool,
+    /// The number of its first record in [`SieveRules::superseded`], if it has one.
+    pub first_record: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,7 +94,7 @@ impl Sieve {
             return self.marker(batch, header, place, rules);
         }
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Batch(header.last_offset()));
-        let fate = match if place.is_aborted { Fate::Dropped } else { self.records(batch, header, rules)? } {
+        let fate = match if place.is_aborted { Fate::Dropped } else { self.records(batch, header, place, rules)? } {
             Fate::Dropped if !place.ends_segment && !is_last_write => Fate::Dropped,
             Fate::Dropped if header.count == 0 => Fate::Kept,
             Fate::Dropped => Fate::Rewritten(header_only(batch, header)),
@@ -102,15 +107,17 @@ impl Sieve {
     }
 
     /// A record without a key stays. It was written before the topic was compacted, and nothing can replace it (C-78).
-    fn records(&mut self, batch: &[u8], header: &Header, rules: &SieveRules) -> Result<Fate, SieveError> {
+    fn records(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
         let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
         let (mut survivors, mut has_tombstone) = (Survivors::default(), false);
+        let mut numbers = place.first_record.into_iter().flat_map(|first| first..);
         each_record(batch, header, |record| {
+            let is_superseded = numbers.next().is_some_and(|number| rules.superseded.contains(number));
             let is_tombstone = record.key.is_some() && !record.has_value;
             let latest = record.key.and_then(|key| rules.map.get(&key));
-            let is_latest = latest.is_none_or(|latest| latest <= record.offset);
+            let is_latest = !is_superseded && latest.is_none_or(|latest| latest <= record.offset);
             let is_over = is_tombstone && has_expired;
-            let is_last = record.offset.saturating_add(1) == rules.stable;
+            let is_last = record.offset.saturating_add(1) == rules.stable && !is_in(Bug::LastRecordRemoved);
             has_tombstone |= is_latest && is_tombstone && !has_expired;
             self.keeps_last |= is_over && is_last;
             survivors.push(record, is_latest && (!is_over || is_last));

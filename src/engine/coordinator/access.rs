@@ -24,6 +24,10 @@ impl CoordinatorState {
         Arc::make_mut(self.next_access.get_or_insert_with(|| Arc::clone(&self.access)))
     }
 
+    pub(super) fn admit_access(&mut self, bytes: usize, name: &str) -> Result<(), AccessError> {
+        self.admit(StateKind::Access, bytes, name).map_err(|refusal| (refusal, STATE_IS_FULL.to_owned()))
+    }
+
     /// Creates an ACL and returns whether it is new.
     ///
     /// # Errors
@@ -37,7 +41,7 @@ impl CoordinatorState {
         if limit > 0 && self.access().acl_count() >= limit {
             return Err((Refusal::PolicyViolation, format!("The limit of {limit} ACLs (acl.max_acls) is reached.")));
         }
-        self.admit(StateKind::Acls, acl.bytes(), &acl.name).map_err(|refusal| (refusal, STATE_IS_FULL.to_owned()))?;
+        self.admit_access(acl.bytes(), &acl.name)?;
         let acl = Arc::new(acl.clone());
         self.rows.put(RowKey::Acl(Arc::clone(&acl)), Some(RowValue::Acl));
         self.access_mut().insert_acl(acl);
@@ -68,6 +72,11 @@ impl CoordinatorState {
             return Err((Refusal::DuplicateResource, "The same credential is changed more than once.".to_owned()));
         }
         changes.iter().try_for_each(|change| self.check_credential(change))?;
+        for CredentialChange { user, mechanism, credential } in changes {
+            let sizes = [self.access().credential(user, *mechanism), credential.as_ref()];
+            let [before, after] = sizes.map(|credential| credential.map_or(0, |credential| credential.bytes(user)));
+            self.admit_access(after.saturating_sub(before), user)?;
+        }
         if self.access().secret().is_empty() {
             self.rows.put(RowKey::SaltSecret, Some(RowValue::SaltSecret(fresh_secret)));
             self.access_mut().set_secret(Some(fresh_secret));

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
-use super::CoordinatorState;
 use crate::engine::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
     StepContext,
 };
 use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::engine::{GroupId, MemberClaim, Now, Refusal};
+use crate::known_bugs::{Bug, is_in};
 
 impl CoordinatorState {
     /// Handles ConsumerGroupHeartbeat.
@@ -38,14 +39,24 @@ impl CoordinatorState {
         }
     }
 
-    /// Checks that there is room for what a member's request brings. New topics and partitions also make a group grow,
-    /// but no member has asked for that, so none is refused for it.
+    /// Checks that there is room for what a member's request brings, or for the new partitions of its topics.
     pub(super) fn admit_member(&mut self, id: &GroupId, step: &ConsumerStep) -> Result<(), Refusal> {
-        let stated = self.consumer_group(id).zip(step.next.consumer());
-        if stated.is_some_and(|(before, after)| after.stated_bytes() <= before.stated_bytes()) {
-            return Ok(());
+        match self.consumer_group(id).zip(step.next.consumer()) {
+            Some((before, after)) if after.stated_bytes() <= before.stated_bytes() => {
+                self.admit_assignment(id, after.bytes().saturating_sub(before.bytes()))
+            }
+            None if step.next.classic().is_some()
+                && step.next.member_count() <= self.groups.get(id).map_or(0, AnyGroup::member_count) =>
+            {
+                Ok(())
+            }
+            Some(_) | None => self.admit_group(id, step.next.bytes()),
         }
-        self.admit_group(id, step.next.bytes())
+    }
+
+    /// Applies the step of a classic member's request if there is room for it.
+    pub(super) fn admit_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> Result<GroupEffects, Refusal> {
+        self.admit_member(id, &step).map(|()| self.apply_consumer_step(id, step))
     }
 
     /// Handles one group of ConsumerGroupDescribe (G-571).
@@ -92,7 +103,11 @@ impl CoordinatorState {
         if let Some(row) = row {
             self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(row.encode())));
         }
-        self.put_member_rows(id, step.next.consumer());
+        if !is_in(Bug::AssignmentNotStored)
+            || self.consumer_group(id).map(ConsumerGroup::epoch) != step.next.consumer().map(ConsumerGroup::epoch)
+        {
+            self.put_member_rows(id, step.next.consumer());
+        }
         self.groups.put(id.clone(), step.next);
         let departures = step.departures.into_iter().map(|departure| (id.clone(), departure)).collect();
         GroupEffects { replies: step.replies, departures }

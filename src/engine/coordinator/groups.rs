@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::rows::{RowKey, RowValue};
 use super::CoordinatorState;
+use super::rows::{RowKey, RowValue};
 use crate::engine::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
@@ -76,10 +76,7 @@ impl CoordinatorState {
                     let step = classic.join(join, reply, config, now);
                     self.admit_group(id, step.next.bytes()).map(|()| self.join_vacated(id, step))
                 }
-                None => {
-                    let step = group.join(join, reply, config, self.step_context(now));
-                    self.admit_member(id, &step).map(|()| self.apply_consumer_step(id, step))
-                }
+                None => self.admit_consumer_step(id, group.join(join, reply, config, self.step_context(now))),
             },
             Some(AnyGroup::Share(_)) => {
                 Ok(GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into())))
@@ -102,7 +99,7 @@ impl CoordinatorState {
         let admitted = match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.admit_step(id, group.sync(sync, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                Ok(self.apply_consumer_step(id, group.sync(sync, reply, self.step_context(now))))
+                self.admit_consumer_step(id, group.sync(sync, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => Err(unknown),
         };
@@ -114,7 +111,9 @@ impl CoordinatorState {
         match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.heartbeat(claim, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)))
+                let admitted =
+                    self.admit_consumer_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)));
+                admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, GroupReply::Heartbeat(Err(refusal))))
             }
             Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
         }

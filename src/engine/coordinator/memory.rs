@@ -5,6 +5,7 @@
 //! growth is ever refused, so state that is above the limit already keeps working.
 
 use super::{CoordinatorState, LimitKind, ReachedLimit};
+use crate::engine::catalog::{CatalogError, TopicSettings};
 use crate::engine::group::AnyGroup;
 use crate::engine::txn::{ConsumerOffset, Txn};
 use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
@@ -21,20 +22,23 @@ const WINDOW_BYTES: usize = 1 << 10;
 const ID_BYTES: usize = 768;
 /// A partition or a group in an open transaction, with its grant and its marker.
 const ADDED_BYTES: usize = 256;
+const SMALL_TRANSACTION_BYTES: usize = 8 << 10;
 
 /// The message for the responses that can have one.
-pub const STATE_IS_FULL: &str = "The broker has no memory for more of this. Delete what is unused, or raise memory.state_bytes.";
+pub const STATE_IS_FULL: &str =
+    "The broker has no memory for more of this. Delete what is unused, or raise memory.state_bytes.";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StateKind {
-    /// Topics and their partitions.
+    /// Topics, their partitions and their configs.
     Topics,
     /// Groups, their members and their configs.
     Groups,
     /// Committed offsets, and the start offsets of share groups.
     Offsets,
     TransactionalIds,
-    Acls,
+    /// ACLs, credentials and quotas.
+    Access,
     /// The partitions, groups and offsets in open transactions. They have a limit of their own, so that no stored state
     /// can keep a transaction from running.
     OpenTransactions,
@@ -42,7 +46,7 @@ pub enum StateKind {
 
 impl StateKind {
     pub const ALL: [Self; 6] =
-        [Self::Topics, Self::Groups, Self::Offsets, Self::TransactionalIds, Self::Acls, Self::OpenTransactions];
+        [Self::Topics, Self::Groups, Self::Offsets, Self::TransactionalIds, Self::Access, Self::OpenTransactions];
 }
 
 /// Bytes for each kind.
@@ -109,38 +113,79 @@ impl CoordinatorState {
     /// Returns the memory that a kind of state takes as of the last commit.
     pub fn state_bytes(&self, kind: StateKind) -> usize {
         match kind {
-            StateKind::Topics => topic_bytes(self.catalog.len(), self.catalog.partition_count()),
-            StateKind::Acls => self.access.acl_bytes(),
+            StateKind::Topics => topic_bytes(self.catalog.len(), self.catalog.partition_count())
+                .saturating_add(self.catalog.config_bytes()),
+            StateKind::Access => self.access.bytes(),
             StateKind::Groups | StateKind::Offsets | StateKind::TransactionalIds | StateKind::OpenTransactions => {
                 self.usage.get(kind)
             }
         }
     }
 
+    /// 0 means no limit.
+    pub fn limit_state(&mut self, bytes: usize) {
+        self.limits.state_bytes = bytes;
+    }
+
     /// Allows a step to add `bytes`, before it changes anything. One kind may take two thirds of the limit, so that a
-    /// runaway client leaves room for the others. `name` is for the log.
+    /// runaway client leaves room for the others. Each may take a twelfth in any case, so that consumers can still join
+    /// and an operator can still deny that client. `name` is for the log.
     ///
     /// # Errors
     /// `PolicyViolation`.
     pub(super) fn admit(&mut self, kind: StateKind, bytes: usize, name: &str) -> Result<(), Refusal> {
-        let limit = self.limits.state_bytes;
-        if limit == 0 || bytes == 0 {
-            return Ok(());
-        }
-        let used = |kind| self.state_bytes(kind).saturating_add(self.admitted.get(kind));
-        let own = used(kind).saturating_add(bytes);
-        let fits = if kind == StateKind::OpenTransactions {
-            own <= limit / 3
-        } else {
-            let stored = StateKind::ALL.into_iter().filter(|kind| *kind != StateKind::OpenTransactions);
-            own <= limit.saturating_sub(limit / 3) && stored.map(used).fold(bytes, usize::saturating_add) <= limit
+        let (limit, own) = (self.limits.state_bytes, self.used(kind).saturating_add(bytes));
+        let fits = || {
+            own <= limit / 12 || own <= self.most_of_a_kind() && own.saturating_add(self.stored_beside(kind)) <= limit
         };
+        self.admit_if(limit == 0 || bytes == 0 || fits(), kind, bytes, name)
+    }
+
+    /// Allows a transaction to grow. A quarter of the memory for open transactions is left to small ones.
+    pub(super) fn admit_open(&mut self, id: &TransactionalId, bytes: usize) -> Result<(), Refusal> {
+        let (kind, limit) = (StateKind::OpenTransactions, self.limits.state_bytes);
+        let own = || self.txns.get(id).map_or(0, |txn| open_bytes(id, txn)).saturating_add(bytes);
+        let all = self.used(kind).saturating_add(bytes);
+        let fits = limit == 0 || bytes == 0 || all <= limit / 4 || all <= limit / 3 && own() <= SMALL_TRANSACTION_BYTES;
+        self.admit_if(fits, kind, bytes, id.as_str())
+    }
+
+    /// Allows a group to take in new partitions of its topics. No member has asked for them, so they may go an eighth
+    /// beyond the limit.
+    pub(super) fn admit_assignment(&mut self, id: &GroupId, bytes: usize) -> Result<(), Refusal> {
+        let limit = self.limits.state_bytes;
+        let all =
+            || self.used(StateKind::Groups).saturating_add(bytes).saturating_add(self.stored_beside(StateKind::Groups));
+        let fits = limit == 0
+            || bytes == 0
+            || all() <= limit.saturating_add(limit / 8)
+            || self.used(StateKind::Groups).saturating_add(bytes) <= limit / 12;
+        self.admit_if(fits, StateKind::Groups, bytes, id.as_str())
+    }
+
+    fn admit_if(&mut self, fits: bool, kind: StateKind, bytes: usize, name: &str) -> Result<(), Refusal> {
         if !fits {
             self.reached_limit = Some((ReachedLimit::Bytes(kind), name.to_owned()));
             return Err(Refusal::PolicyViolation);
         }
         self.admitted.change(kind, 0, bytes);
         Ok(())
+    }
+
+    /// Includes what this turn has admitted.
+    fn used(&self, kind: StateKind) -> usize {
+        self.state_bytes(kind).saturating_add(self.admitted.get(kind))
+    }
+
+    fn most_of_a_kind(&self) -> usize {
+        (self.limits.state_bytes / 3).saturating_mul(2)
+    }
+
+    /// Sums the other kinds that share the limit. One that was stored under a higher limit counts only as much as it may
+    /// take now, or it would leave the others nothing.
+    fn stored_beside(&self, own: StateKind) -> usize {
+        let kinds = StateKind::ALL.into_iter().filter(|kind| ![own, StateKind::OpenTransactions].contains(kind));
+        kinds.map(|kind| self.used(kind).min(self.most_of_a_kind())).fold(0, usize::saturating_add)
     }
 
     /// Allows a group to be created or changed, so that its members take `members` bytes.
@@ -168,9 +213,17 @@ impl CoordinatorState {
         self.admit(StateKind::Offsets, growth, id.as_str())
     }
 
-    /// Allows a topic to get more partitions. It is created if it does not exist.
-    pub fn admit_partitions(&mut self, topic: &str, partitions: i32) -> Result<(), Refusal> {
-        let is_new = self.catalog().topic(topic).is_none();
-        self.admit(StateKind::Topics, topic_bytes(is_new.into(), usize::try_from(partitions).unwrap_or(0)), topic)
+    /// Allows a topic to get more partitions, or other configs. It is created if it does not exist.
+    pub fn admit_topic(
+        &mut self,
+        name: &str,
+        partitions: i32,
+        configs: Option<&TopicSettings>,
+    ) -> Result<(), CatalogError> {
+        let before = self.catalog().topic(name).map(|topic| topic.settings.bytes());
+        let more = configs.map_or(0, TopicSettings::bytes).saturating_sub(before.unwrap_or(0));
+        let bytes = topic_bytes(before.is_none().into(), usize::try_from(partitions).unwrap_or(0)).saturating_add(more);
+        self.admit(StateKind::Topics, bytes, name)
+            .map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })
     }
 }

@@ -38,8 +38,8 @@ use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
-use share_wakeups::Wakeups;
 use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
+use share_wakeups::Wakeups;
 
 /// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
 pub const PRODUCER_ID_BLOCK: i64 = 1_000;
@@ -227,10 +227,14 @@ impl CoordinatorState {
     fn commit_groups(&mut self) {
         for RowChange { key: id, before, exists } in self.groups.commit() {
             let group = self.groups.get(&id);
-            let [old, new] = [before.as_ref(), group].map(|group| group.map_or(0, |group| group_bytes(&id, group.bytes())));
+            let [old, new] =
+                [before.as_ref(), group].map(|group| group.map_or(0, |group| group_bytes(&id, group.bytes())));
             self.usage.change(StateKind::Groups, old, new);
             let at = group.and_then(AnyGroup::deadline);
-            if before.is_none() || !exists || before.as_ref().map(AnyGroup::group_type) != group.map(AnyGroup::group_type) {
+            if before.is_none()
+                || !exists
+                || before.as_ref().map(AnyGroup::group_type) != group.map(AnyGroup::group_type)
+            {
                 self.note_for_wakeups(&id, None);
             }
             self.set_deadline(Timer::Group(id), at);

@@ -36,6 +36,9 @@ impl CoordinatorState {
             let message = format!("The limit of {MAX_ENTITIES} entities with quotas is reached; use a default.");
             return Err((Refusal::PolicyViolation, message));
         }
+        if before == none && rates != none {
+            self.admit_access(entity.bytes(), &entity.to_string())?;
+        }
         if validate_only || rates == before {
             return Ok(None);
         }

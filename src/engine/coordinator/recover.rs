@@ -70,7 +70,7 @@ impl CoordinatorState {
             coordinator.parts.put(part, row);
         }
         coordinator.load_groups(loaded.groups, loaded.members, groups, now);
-        coordinator.group_configs = loaded.group_configs.into_iter().collect();
+        loaded.group_configs.into_iter().for_each(|(id, configs)| coordinator.group_configs.put(id, configs));
         coordinator.load_windows(loaded.windows, now);
         for (key, committed) in loaded.offsets {
             coordinator.advance_order_past(committed.order);

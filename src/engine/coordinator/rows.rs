@@ -137,6 +137,10 @@ impl Rows {
         self.changes.iter().map(|(key, value)| (key, value.as_ref()))
     }
 
+    pub fn len(&self) -> usize {
+        self.changes.len().saturating_add(self.unstaged.len())
+    }
+
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.unstaged.is_empty()
     }

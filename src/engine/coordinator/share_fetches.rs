@@ -11,10 +11,12 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::share_ranges::Growth;
 use crate::engine::group::share::{
-    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, SessionView, ShareSession, Tally, Ticket, Window,
+    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, SessionView, ShareSession, Tally, Ticket,
+    Window,
 };
 use crate::engine::group::{GroupConfig, GroupSettings};
 use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo};
+use crate::known_bugs::{Bug, is_in};
 
 /// Kafka's default of `group.share.max.share.sessions`.
 const MAX_SESSIONS: usize = 2_000;
@@ -136,6 +138,9 @@ impl CoordinatorState {
 
     fn finish_deliveries(&mut self, key: OffsetKey, window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
         turn.effects.tallies.push((key.clone(), tally));
+        if is_in(Bug::AcknowledgmentNotStored) {
+            return self.put_window(key, Some(window));
+        }
         self.store_window(key, window, turn.now);
     }
 

@@ -2,11 +2,11 @@
 //!
 //! A share group has no row of its own. It exists while it has members or a window, and so after a restart only then.
 
+use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::memory::{StateKind, window_bytes};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use super::CoordinatorState;
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{
     Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, is_valid_id,

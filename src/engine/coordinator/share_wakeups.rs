@@ -11,35 +11,40 @@ use super::share_fetches::ShareTurn;
 use crate::engine::group::GroupConfig;
 use crate::engine::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
 use crate::engine::{GroupId, PartitionId, ReplyTo};
+use crate::known_bugs::{Bug, is_in};
 
 /// Where views may have changed since the last look.
 #[derive(Debug, Default)]
 pub(super) struct Wakeups {
     /// Without a partition, it may be any of the group's.
     changed: BTreeSet<(GroupId, Option<PartitionId>)>,
-    /// The groups with a request that waits for ranges to become free.
+    /// The groups with a request that may be waiting for ranges to become free.
     cramped: BTreeSet<GroupId>,
 }
 
 impl CoordinatorState {
     /// Parks a ShareFetch, or wakes it at once if the view is no longer the one that it has `seen`.
-    pub fn park_share_fetch(&mut self, ticket: &Ticket, seen: &Arc<SessionView>, to: ReplyTo, turn: &mut ShareTurn<'_>) {
+    pub fn park_share_fetch(
+        &mut self,
+        ticket: &Ticket,
+        seen: &Arc<SessionView>,
+        to: ReplyTo,
+        turn: &mut ShareTurn<'_>,
+    ) {
         let session = self.session_of(ticket).filter(|_| self.session_view(ticket, turn.broker) == **seen);
         let Some(mut session) = session.cloned() else { return turn.effects.woken.push(to) };
         let earlier = session.parked.replace(Parked { to, seen: Arc::clone(seen) });
         turn.effects.woken.extend(earlier.map(|earlier| earlier.to));
         self.share_sessions.put(ticket.key.clone(), session);
-        let group = &ticket.key.0;
-        let blocked = seen.positions.iter().filter(|(_, position)| *position == Position::Blocked);
-        let mut keys = blocked.map(|(part, _)| (group.clone(), *part));
-        if keys.any(|key| self.windows.get(&key).is_some_and(|window| self.is_cramped(&key, window))) {
-            self.wakeups.cramped.insert(group.clone());
+        // A window that is blocked by its locks may lack ranges by the time that they end.
+        if seen.positions.iter().any(|(_, position)| *position == Position::Blocked) {
+            self.wakeups.cramped.insert(ticket.key.0.clone());
         }
     }
 
     /// Notes a committed change of a group's window, or without a partition, of its existence or its configs.
     pub(super) fn note_for_wakeups(&mut self, group: &GroupId, part: Option<PartitionId>) {
-        if !self.share_sessions.is_empty() {
+        if !self.share_sessions.is_empty() && (part.is_none() || !is_in(Bug::WindowWakesNobody)) {
             self.wakeups.changed.insert((group.clone(), part));
         }
     }

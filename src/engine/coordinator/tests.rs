@@ -89,7 +89,7 @@ impl Bench {
 
     fn delete(&mut self, name: &str) {
         let topic = self.coordinator.deletable(name).unwrap();
-        self.coordinator.delete_topic(&topic);
+        self.coordinator.delete_topics(&[topic]);
         self.coordinator.commit();
     }
 

@@ -58,13 +58,13 @@ impl CoordinatorState {
     /// still list the partitions. A deleted partition counts as sealed and needs no marker.
     pub fn delete_topics(&mut self, topics: &[Arc<Topic>]) {
         let gone: BTreeSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect_btree();
-        let of_part = |part: &PartitionId| {
-            let (part, from) = (*part, self.by_part.range((*part, GroupId::from(""))..));
-            from.take_while(move |key| key.0 == part).map(|(part, group)| (group.clone(), *part))
-        };
         let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
         let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
-        let mut keys: Vec<OffsetKey> = gone.iter().flat_map(of_part).chain(unindexed.cloned()).collect();
+        let mut keys: Vec<OffsetKey> = gone
+            .iter()
+            .flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)))
+            .chain(unindexed.cloned())
+            .collect();
         keys.iter().for_each(|key| self.remove_window(key.clone()));
         keys.retain(|key| self.offsets.get(key).is_some() || self.is_pending(key));
         self.remove_offsets(keys);
@@ -73,6 +73,16 @@ impl CoordinatorState {
             self.rows.put(RowKey::Topic(topic.id), None);
             self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
         }
+    }
+
+    /// Counts the rows that deleting the topic would remove, roughly.
+    pub fn rows_of(&self, topic: &Topic) -> usize {
+        topic.parts.iter().map(|part| self.groups_in(*part).count().saturating_add(1)).sum()
+    }
+
+    /// Iterates over the groups with a committed offset or a window in the partition, as of the last commit.
+    fn groups_in(&self, part: PartitionId) -> impl Iterator<Item = &GroupId> {
+        self.by_part.range((part, GroupId::from(""))..).take_while(move |key| key.0 == part).map(|(_, group)| group)
     }
 
     /// Raises the leader epoch of the topics that are created from now on. This follows a deletion, so that a consumer

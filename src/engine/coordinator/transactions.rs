@@ -140,7 +140,7 @@ impl CoordinatorState {
         let fresh_number = self.next_order();
         let next = txn.add(producer, addition, fresh_number, now)?;
         let growth = next.as_ref().map_or(0, |next| open_bytes(id, next).saturating_sub(open_bytes(id, &txn)));
-        self.admit(StateKind::OpenTransactions, growth, id.as_str())?;
+        self.admit_open(id, growth)?;
         let number = next.as_ref().unwrap_or(&txn).ongoing().map_or(0, |ongoing| ongoing.number);
         let parts: Vec<PartitionId> = match addition {
             Addition::Parts(parts) => parts.difference(&existing).copied().collect(),
@@ -191,7 +191,7 @@ impl CoordinatorState {
             None => Some(commit_to_unknown(claim, false, now)?),
         };
         let staged = offsets.iter().map(|(_, position)| staged_bytes(claimed.id, group_id, position));
-        self.admit(StateKind::OpenTransactions, staged.fold(0, usize::saturating_add), claimed.id.as_str())?;
+        self.admit_open(claimed.id, staged.fold(0, usize::saturating_add))?;
         self.admit_offsets(group_id, &offsets)?;
         new.map_or(Ok(()), |group| self.create_group(group_id, group))?;
         self.stage_offsets(claimed, group_id, offsets, now)

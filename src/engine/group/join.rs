@@ -124,7 +124,7 @@ impl Group {
     /// Replaces `old` with `new` in the state. That includes the sync barrier, where the old id would later cause a
     /// rebalance (G-427 R).
     fn rename(&mut self, old: &MemberId, new: &MemberId, now: Now) {
-        Arc::make_mut(&mut self.sessions).remove(old);
+        self.sessions.remove(old);
         self.restart_session(new, now);
         match &mut self.state {
             State::Empty { .. } => {}
@@ -133,7 +133,7 @@ impl Group {
                 if preparing.newcomers.remove(old) {
                     preparing.newcomers.insert(new.clone());
                     let until = now.mono_ms.saturating_add(NEWCOMER_SESSION_MS);
-                    Arc::make_mut(&mut self.sessions).insert(new.clone(), until);
+                    self.sessions.set(new, until);
                 }
             }
             State::Completing(completing) => {
@@ -204,7 +204,7 @@ impl GroupStep {
         let join_order = self.next.roster.next_join_order();
         self.next.roster.put(member_of(join, id.clone(), join_order, Bytes::new()));
         let until = now.mono_ms.saturating_add(NEWCOMER_SESSION_MS);
-        Arc::make_mut(&mut self.next.sessions).insert(id.clone(), until);
+        self.next.sessions.set(&id, until);
         self.open_initial(config, now);
         self.open_rebalance(now);
         if let State::Preparing(preparing) = &mut self.next.state {

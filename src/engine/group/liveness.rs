@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
+use super::{Deadlines, Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
 use crate::engine::{CollectBTree, MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
 /// Why a member was removed from its group.
@@ -124,7 +124,7 @@ impl Group {
     /// Describes a member that is about to be removed. Returns `None` if there is no such member.
     pub(super) fn departure(&self, id: &MemberId, reason: DepartureReason, now: Now) -> Option<Departure> {
         let member = Arc::clone(self.roster.get(id)?);
-        let session_ends_ms = self.sessions.get(id).copied().unwrap_or(now.mono_ms);
+        let session_ends_ms = self.sessions.get(id).unwrap_or(now.mono_ms);
         let renewed_ms = session_ends_ms.saturating_sub(i64::from(member.session_timeout_ms));
         let silent_ms = now.mono_ms.saturating_sub(renewed_ms).max(0);
         Some(Departure { member, reason, silent_ms, members_left: self.roster.len().saturating_sub(1) })
@@ -132,7 +132,7 @@ impl Group {
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
-        let sessions = self.sessions.iter().filter(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| *until);
+        let sessions = self.sessions.iter().find(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| until);
         self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()
     }
 
@@ -164,21 +164,22 @@ impl Group {
     pub(super) fn restart_session(&mut self, id: &MemberId, now: Now) {
         let Some(member) = self.roster.get(id) else { return };
         let until = now.mono_ms.saturating_add(i64::from(member.session_timeout_ms));
-        let session = Arc::make_mut(&mut self.sessions).entry(id.clone()).or_insert(until);
-        *session = until.max(*session);
+        self.sessions.set(id, self.sessions.get(id).map_or(until, |before| before.max(until)));
     }
 
     pub(super) fn restart_sessions(&mut self, now: Now) {
-        let ends = |m: &Member| now.mono_ms.saturating_add(i64::from(m.session_timeout_ms));
-        self.sessions = Arc::new(self.roster.iter().map(|m| (m.id.clone(), ends(m))).collect_btree());
+        self.sessions = Deadlines::default();
+        for member in self.roster.iter() {
+            self.sessions.set(&member.id, now.mono_ms.saturating_add(i64::from(member.session_timeout_ms)));
+        }
     }
 }
 
 impl GroupStep {
     fn expire_sessions(&mut self, now: Now) {
         let group = &mut self.next;
-        let silent = |(id, until): &(&MemberId, &i64)| **until <= now.mono_ms && !group.is_session_paused(id);
-        let gone: Vec<MemberId> = group.sessions.iter().filter(silent).map(|(id, _)| id.clone()).collect();
+        let gone: Vec<MemberId> =
+            group.sessions.due(now.mono_ms).filter(|id| !group.is_session_paused(id)).cloned().collect();
         if group.pending.values().any(|until| *until <= now.mono_ms) {
             let in_time = group.pending.iter().filter(|(_, until)| **until > now.mono_ms);
             let in_time: BTreeMap<MemberId, i64> = in_time.map(|(id, until)| (id.clone(), *until)).collect_btree();

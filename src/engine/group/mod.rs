@@ -22,6 +22,7 @@
 
 mod any;
 pub mod consumer;
+mod deadlines;
 mod describe;
 mod join;
 mod liveness;
@@ -54,6 +55,7 @@ pub use roster::Member;
 pub use row::{GroupRow, RowState};
 pub use settings::{GroupOverrides, GroupSettings, OffsetReset};
 
+use deadlines::Deadlines;
 use roster::Roster;
 
 /// The protocol type of consumers, as opposed to Kafka Connect's workers, for example.
@@ -78,7 +80,7 @@ pub struct Group {
     protocol_type: Option<Arc<str>>,
     roster: Roster,
     /// When each member's session expires, in monotonic milliseconds. It has exactly the roster's ids.
-    sessions: Arc<BTreeMap<MemberId, i64>>,
+    sessions: Deadlines,
     /// The ids that were issued with MEMBER_ID_REQUIRED and not used yet, with their expiry times (G-412).
     pending: Arc<BTreeMap<MemberId, i64>>,
     state: State,
@@ -183,7 +185,7 @@ impl Group {
             rebalances: [None; 3],
             protocol_type: None,
             roster: Roster::default(),
-            sessions: Arc::default(),
+            sessions: Deadlines::default(),
             pending: Arc::default(),
             state: State::Empty { since_ms: now.wall_ms },
             row: Arc::new(row),
@@ -203,7 +205,11 @@ impl Group {
 
     /// Estimates the memory of its members, of the ids that it has issued, and of its protocol type.
     pub fn bytes(&self) -> usize {
-        let others = self.pending.len().saturating_mul(1 << 10).saturating_add(self.protocol_type.as_deref().map_or(0, str::len));
+        let others = self
+            .pending
+            .len()
+            .saturating_mul(1 << 10)
+            .saturating_add(self.protocol_type.as_deref().map_or(0, str::len));
         self.roster.bytes().max(self.row_bytes).saturating_add(others)
     }
 

@@ -138,9 +138,7 @@ impl GroupStep {
     pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason, now: Now) {
         self.departures.extend(self.next.departure(id, reason, now));
         self.next.roster.remove(id);
-        if self.next.sessions.contains_key(id) {
-            Arc::make_mut(&mut self.next.sessions).remove(id);
-        }
+        self.next.sessions.remove(id);
         let parked = self.unpark(id);
         match &mut self.next.state {
             State::Empty { .. } => {}

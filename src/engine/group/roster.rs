@@ -45,7 +45,8 @@ impl Member {
 
 /// Estimates the memory of a member of any type of group. Texts count twice, because startup holds their rows too.
 pub(super) fn member_bytes(texts: &[&str], protocols: &[(String, Bytes)]) -> usize {
-    let protocols = protocols.iter().map(|(name, metadata)| name.len().saturating_add(metadata.len()).saturating_add(64));
+    let protocols =
+        protocols.iter().map(|(name, metadata)| name.len().saturating_add(metadata.len()).saturating_add(64));
     texts.iter().map(|text| text.len()).chain(protocols).fold(512, usize::saturating_add).saturating_mul(2)
 }
 

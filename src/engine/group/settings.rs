@@ -22,7 +22,7 @@ pub struct GroupSettings {
     pub isolation: Isolation,
     pub lock_duration_ms: i32,
     pub delivery_limit: i16,
-    /// The most offsets between a partition's start offset and its last record in flight.
+    /// The most records between a partition's start offset and its last record in flight.
     pub max_record_locks: i32,
 }
 
@@ -92,7 +92,7 @@ const KEYS: [Key; 9] = [
         default: |_| "read_uncommitted".to_owned(),
     },
     number!("share.partition.max.record.locks" => max_record_locks in 100..=10_000;
-        "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 offsets."),
+        "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 records."),
     number!("share.record.lock.duration.ms" => lock_duration_ms in SESSION_MS;
         "How long a member has to acknowledge a record, from 1000 to 3600000 ms."),
     number!("share.session.timeout.ms" => share_session_timeout_ms in SESSION_MS;

@@ -64,6 +64,11 @@ pub struct Entity {
 }
 
 impl Entity {
+    /// Estimates the memory of its quotas.
+    pub fn bytes(&self) -> usize {
+        self.parts().map(|(_, name)| name.map_or(0, str::len).saturating_mul(2)).fold(256, usize::saturating_add)
+    }
+
     /// Returns the type and name of each part, as Kafka's messages list them. A default has no name.
     pub fn parts(&self) -> impl Iterator<Item = (&'static str, Option<&str>)> {
         let parts = [(requests::USER, &self.user), (requests::CLIENT_ID, &self.client_id)];
@@ -124,11 +129,19 @@ pub struct Applied<'a> {
 
 /// A snapshot of all quotas. Every entity in it has at least one rate.
 #[derive(Debug, Clone, Default)]
-pub struct Quotas(SharedMap<Entity, Rates>);
+pub struct Quotas {
+    rates: SharedMap<Entity, Rates>,
+    /// The sum of [`Entity::bytes`].
+    bytes: usize,
+}
 
 impl Quotas {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = (&Entity, &Rates)> {
-        self.0.iter()
+        self.rates.iter()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -136,7 +149,7 @@ impl Quotas {
     }
 
     pub fn rates(&self, entity: &Entity) -> Rates {
-        self.0.get(entity).copied().unwrap_or_default()
+        self.rates.get(entity).copied().unwrap_or_default()
     }
 
     /// Finds the most specific quota for a client. Each direction is looked up on its own.
@@ -145,7 +158,7 @@ impl Quotas {
         let mut candidates = by_precedence(user).flat_map(|user| by_precedence(client_id).map(move |id| (user, id)));
         candidates.find_map(|wanted| {
             let order = |entity: &Entity| (entity.user.borrowed(), entity.client_id.borrowed()).cmp(&wanted);
-            let bytes_per_second = self.0.equal_range(order).next()?.1.of(direction)?;
+            let bytes_per_second = self.rates.equal_range(order).next()?.1.of(direction)?;
             let shared_by =
                 ((wanted.0 != Name::Absent).then_some(user), (wanted.1 != Name::Absent).then_some(client_id));
             Some(Applied { bytes_per_second, shared_by })
@@ -153,14 +166,17 @@ impl Quotas {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.rates.len()
     }
 
     pub(super) fn set(&mut self, entity: Entity, rates: Rates) {
+        let [before, after] = [self.rates.contains_key(&entity), rates != Rates::default()]
+            .map(|exists| if exists { entity.bytes() } else { 0 });
+        self.bytes = self.bytes.saturating_sub(before).saturating_add(after);
         if rates == Rates::default() {
-            self.0.remove(&entity);
+            self.rates.remove(&entity);
         } else {
-            self.0.insert(entity, rates);
+            self.rates.insert(entity, rates);
         }
     }
 }

@@ -156,6 +156,7 @@ impl Ops {
         ];
         let counts: Vec<(GroupState, u64)> = states.into_iter().zip(gauges.groups).collect();
         metrics.set_groups(&counts, gauges.members);
+        metrics.set_state_bytes(&gauges.state_bytes, to_u64(self.config.memory.state_bytes));
     }
 }
 

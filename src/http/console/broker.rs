@@ -120,6 +120,8 @@ impl Console {
             "partitions": catalog.partition_count(),
             "groups": gauges.groups.iter().sum::<u64>(),
             "transactional_ids": gauges.ids,
+            "state_bytes": gauges.state_bytes.iter().sum::<u64>(),
+            "state_limit_bytes": self.ops.config.memory.state_bytes,
             "open_transactions": open.map(|(_, count)| count),
             "held_partitions": partitions.iter().filter(|(_, slot)| holds_back(&slot.shared.published())).count(),
         }))

@@ -52,9 +52,11 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
         }
         Wait::FrameMemory | Wait::DecodedMemory => {
             // One byte of a pool is left. A request that waits takes it, which shows that it does.
-            let [short, long, decoded] = net.budget.free_bytes();
+            let [short, long, decoded, _] = net.budget.free_bytes();
             if wait == Wait::DecodedMemory {
-                held.push(net.budget.decoded(decoded - 1).await);
+                for taken in (0..decoded - 1).step_by(64 << 10) {
+                    held.push(net.budget.decoded((decoded - 1 - taken).min(64 << 10)).await);
+                }
             } else {
                 for bytes in [short / 4, short / 4, short / 4, short / 4 - 1, long - 1] {
                     held.push(net.budget.frame(bytes).await);

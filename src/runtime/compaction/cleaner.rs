@@ -108,6 +108,7 @@ impl Cleaner {
             }
             self.router.metrics().set_uncleanable_partitions(self.failed.len());
         }
+        self.router.metrics().set_compaction_delay(0);
         Ok(has_worked)
     }
 
@@ -182,6 +183,7 @@ impl Cleaner {
                 Ok(JobStep::Read(bytes)) => {
                     router.metrics().compaction_read(bytes);
                     read_bytes = bytes.saturating_add(read_bytes);
+                    router.metrics().set_compaction_delay(self.clock.now().mono_ms.saturating_sub(pace.began_mono_ms));
                     pace.count(bytes, &|| self.appended(), self.clock.now().mono_ms);
                     self.rest(pace, self.clock.exact().saturating_sub(step_began))?;
                 }

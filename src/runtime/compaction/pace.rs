@@ -21,6 +21,7 @@ const COUNT_EVERY_MS: i64 = 100;
 /// The pace of one sweep.
 #[derive(Debug)]
 pub(super) struct Pace {
+    pub(super) began_mono_ms: i64,
     busy_percent: u32,
     /// The bytes that had been appended to compacted topics at the last count.
     appended: u64,
@@ -31,7 +32,7 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) fn new(busy_percent: u32, appended: u64, now_mono_ms: i64) -> Self {
-        Self { busy_percent, appended, counted_mono_ms: now_mono_ms, owed: 0 }
+        Self { began_mono_ms: now_mono_ms, busy_percent, appended, counted_mono_ms: now_mono_ms, owed: 0 }
     }
 
     /// Records a step that read `bytes`.

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel};
+use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
 use crate::engine::access::{Access, Acl, CredentialChange, Principal, SaltSecret};
 use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicPlan};
 use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::coordinator::memory::{STATE_IS_FULL, StateKind};
+use crate::engine::coordinator::memory::StateKind;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::group::STATE_NAMES;
 use crate::engine::quota::QuotaChange;
@@ -50,7 +50,9 @@ impl Coordinator {
         let result = plan.map_err(|refused| (refused.refusal, refused.message)).and_then(|planned| {
             let (spec, id) = spec.ok_or_else(not_in_request)?;
             let partitions = planned.partitions;
-            self.state.admit_partitions(name, partitions).map_err(|refusal| (refusal, STATE_IS_FULL.to_owned()))?;
+            self.state
+                .admit_topic(name, partitions, Some(&planned.settings))
+                .map_err(|full| (full.refusal, full.message))?;
             if !spec.validate_only {
                 created.extend(self.state.create_topic(*id, name, planned));
             }
@@ -59,17 +61,24 @@ impl Coordinator {
         (name.to_owned(), result)
     }
 
+    /// Deletes as many of the topics as fit in a turn, and replies with their results.
     pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], now: Now, effects: &mut Effects) {
         let mut topics: BTreeMap<TopicId, Arc<Topic>> = BTreeMap::new();
-        let results = keys.iter().map(|key| {
+        let (mut results, mut rows) = (Vec::new(), 0_usize);
+        let mut delete = |key: &TopicKey| {
             let (topic, unknown) = match key {
                 TopicKey::Name(name) => (self.state.deletable(name.as_str())?, Refusal::UnknownTopicOrPartition),
                 TopicKey::Id(id) => (self.state.deletable_by_id(*id)?, Refusal::UnknownTopicId),
             };
             let names = (topic.id, topic.name.clone());
-            topics.insert(topic.id, topic).map_or(Ok(names), |_| Err(unknown))
-        });
-        let results = results.collect();
+            let rows = self.state.rows_of(&topic);
+            topics.insert(topic.id, topic).map_or(Ok((names, rows)), |_| Err(unknown))
+        };
+        while let Some(key) = keys.get(results.len()).filter(|_| rows < ROWS_PER_TURN) {
+            let result = delete(key);
+            rows = rows.saturating_add(result.as_ref().map_or(0, |(_, rows)| *rows));
+            results.push(result.map(|(names, _)| names));
+        }
         let topics: Vec<Arc<Topic>> = topics.into_values().collect();
         if !topics.is_empty() {
             self.state.delete_topics(&topics);
@@ -86,8 +95,7 @@ impl Coordinator {
         let mut created = Vec::new();
         let results = planned.into_iter().map(|(name, planned)| {
             let grown = planned.and_then(|added| {
-                let admitted = self.state.admit_partitions(&name, added);
-                admitted.map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })?;
+                self.state.admit_topic(&name, added, None)?;
                 let topic = self.state.catalog().topic(&name).map(Arc::clone);
                 if let Some(topic) = topic.filter(|_| !validate_only) {
                     created.extend(self.state.grow_topic(&topic, added));
@@ -124,13 +132,12 @@ impl Coordinator {
         }
         let mut changed = Vec::new();
         let results = planned.into_iter().map(|planned| {
-            planned.map(|change| {
-                if let Some((topic, settings)) = change.filter(|_| !validate_only)
-                    && self.state.set_topic_settings(&topic, settings)
-                {
-                    changed.push(topic.id);
-                }
-            })
+            let Some((topic, settings)) = planned? else { return Ok(()) };
+            self.state.admit_topic(topic.name.as_str(), 0, Some(&settings))?;
+            if !validate_only && self.state.set_topic_settings(&topic, settings) {
+                changed.push(topic.id);
+            }
+            Ok(())
         });
         let results = results.collect();
         if !changed.is_empty() {

@@ -47,6 +47,10 @@ impl Coordinator {
             }
             Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
             Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),
+            Command::LimitState(bytes) => {
+                self.state.limit_state(*bytes);
+                effects.at_once.push(crate::runtime::messages::Outgoing::Reply(to, Reply::Done));
+            }
             Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
             Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
             Command::Fault(fault) => self.inject_fault(to, command, fault, now, effects),

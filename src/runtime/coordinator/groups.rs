@@ -1,6 +1,6 @@
 //! Builds the replies about groups and committed offsets. The rules are in `engine::group` and `engine::coordinator`.
 
-use super::{AfterCommit, Coordinator, Effects};
+use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
 use crate::engine::coordinator::groups::GroupEffects;
 use crate::engine::group::consumer::HeartbeatRequest;
 use crate::engine::group::{AnyGroup, Group};
@@ -64,8 +64,12 @@ impl Coordinator {
         Reply::GroupList(self.state.groups.iter().map(|(id, group)| (id.clone(), group.listing())).collect())
     }
 
+    /// Deletes as many of the groups as fit in a turn, and replies with their results.
     pub(super) fn delete_groups(&mut self, to: ReplyTo, ids: &[GroupId], effects: &mut Effects) {
-        let deleted = ids.iter().map(|id| self.state.delete_group(id)).collect();
+        let (mut deleted, most) = (Vec::new(), self.state.rows().len().saturating_add(ROWS_PER_TURN));
+        while let Some(id) = ids.get(deleted.len()).filter(|_| self.state.rows().len() < most) {
+            deleted.push(self.state.delete_group(id));
+        }
         effects.reply(to, Reply::Each(deleted));
     }
 

@@ -50,6 +50,9 @@ use waiting::WaitingRequest;
 /// The delay before a group's timer runs again after a full disk.
 const GROUP_RETRY_MS: i64 = 1_000;
 
+/// A request that deletes topics or groups ends its turn after about this many rows, and continues in another.
+const ROWS_PER_TURN: usize = 1_000;
+
 /// How long the removal of a completed decision waits to share another commit.
 const REMOVE_DELAY_MS: i64 = 1_000;
 

@@ -259,6 +259,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::WriteMarkers { .. }
         | Command::AbortTxn { .. }
         | Command::Fault(_)
+        | Command::LimitState(_)
         | Command::Query(_)
         | Command::Join(..)
         | Command::Sync(..)

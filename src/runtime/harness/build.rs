@@ -333,6 +333,7 @@ fn settings_with(
         config: Arc::new(config(options)),
         checkpoint_bytes: options.checkpoint_bytes,
         unverified: Arc::default(),
+        producers: Arc::default(),
         commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
         events: Events::new(METRICS.with(Arc::clone)),
         space,

@@ -87,6 +87,7 @@ impl PartitionOwner {
         unverified.set(log.unverified_bytes());
         shared.set_reader(log.reader());
         shared.set_producers(engine.producer_count());
+        let producers = super::producer_count::ProducerCount::new(&settings.producers, 0);
         let traffic = TrafficCounter::of(settings.events.metrics(), &source.topic.name);
         let mut owner = Self {
             part,
@@ -96,6 +97,7 @@ impl PartitionOwner {
             settings,
             source,
             grants: Vec::new(),
+            producers,
             sealed: BTreeSet::new(),
             moving: None,
             preparing: None,

@@ -8,6 +8,7 @@ mod compact;
 pub mod lifecycle;
 pub mod load;
 pub mod ownerless;
+mod producer_count;
 pub mod published;
 mod traffic;
 mod trim;
@@ -15,6 +16,7 @@ pub mod turn;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use crate::config::{Config, Durability};
 use crate::engine::TransactionalId;
@@ -50,6 +52,8 @@ pub struct PartitionSettings {
     /// [`CHECKPOINT_BYTES`], except in tests.
     pub checkpoint_bytes: u64,
     pub unverified: Arc<UnverifiedTotal>,
+    /// How many producers all open partitions remember.
+    pub producers: Arc<AtomicUsize>,
     pub commits: Arc<GroupCommit>,
     pub events: Events,
     pub space: Arc<Space>,
@@ -69,6 +73,7 @@ pub struct PartitionSettings {
 pub struct PartitionOwner {
     part: PartitionId,
     engine: Partition,
+    producers: producer_count::ProducerCount,
     log: Log,
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,

@@ -110,6 +110,7 @@ impl PartitionOwner {
         let mut buffer = TurnBuffer::default();
         for message in messages {
             self.handle(message, now, &mut buffer, &mut turn)?;
+            self.producers.set(self.engine.producer_count());
         }
         if buffer.batches.is_empty() {
             self.finish(buffer, &mut turn);
@@ -220,7 +221,7 @@ impl PartitionOwner {
     }
 
     fn admit(&mut self, append: Append, now: Now, buffer: &mut TurnBuffer) {
-        let within_limit = self.engine.check_limit(&append.header, self.settings.config.producers.max_ids);
+        let within_limit = self.engine.check_limit(&append.header, self.max_producers());
         if within_limit.is_err() {
             self.settings.events.warnings().producer_limit_reached(self.part, append.header.producer_id, now);
         }
@@ -329,8 +330,12 @@ impl PartitionOwner {
         buffer.marker_end = Some(self.engine.log_end());
     }
 
+    fn max_producers(&self) -> usize {
+        self.producers.limit(self.settings.config.producers.max_ids, self.settings.config.memory.state_bytes)
+    }
+
     fn expire_producers(&mut self, now: Now) {
-        let at_limit = self.engine.is_at_limit(self.settings.config.producers.max_ids);
+        let at_limit = self.engine.is_at_limit(self.max_producers());
         let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
         if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
             self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);

@@ -203,7 +203,8 @@ impl<E: Entry> IndexFile<E> {
         Ok(Lookup::Found((last, next)))
     }
 
-    /// Skips the prefix that satisfies `skips`, then passes entries to `take` until it returns false.
+    /// Skips the prefix that satisfies `skips`, then passes entries to `take` until it returns false. After a flush in
+    /// between, it passes some twice. `take` runs under the index's lock, so that the tail need not be copied.
     pub(super) fn each_after(
         &self,
         disk: &dyn Disk,
@@ -211,38 +212,36 @@ impl<E: Entry> IndexFile<E> {
         mode: ReadMode,
         take: &mut dyn FnMut(E) -> bool,
     ) -> Result<Lookup<()>, StoreError> {
-        let (written, tail) = {
+        let mut passed = None;
+        loop {
             let state = self.state.read();
-            let at = state.tail.partition_point(skips);
-            (state.written, state.tail.get(at..).unwrap_or_default().to_vec())
-        };
-        let in_file = match written {
-            Written::Known { last, .. } => last.is_some_and(|last| !skips(&last)),
-            Written::Unknown => true,
-        };
-        if in_file {
+            let is_past_file = match state.written {
+                Written::Known { count, last } => passed == Some(count) || last.is_none_or(|last| skips(&last)),
+                Written::Unknown => false,
+            };
+            if is_past_file {
+                let tail = state.tail.get(state.tail.partition_point(skips)..).unwrap_or_default();
+                let _reached_end = tail.iter().all(|entry| take(*entry));
+                return Ok(Lookup::Found(()));
+            }
+            drop(state);
             if mode == ReadMode::NoWait {
                 return Ok(Lookup::WouldBlock);
             }
-            if !self.each_written(disk, skips, take)? {
+            passed = self.each_written(disk, skips, take)?;
+            if passed.is_none() {
                 return Ok(Lookup::Found(()));
             }
         }
-        for entry in tail {
-            if !take(entry) {
-                break;
-            }
-        }
-        Ok(Lookup::Found(()))
     }
 
-    /// Runs [`each_after`](Self::each_after) over the file alone. Returns true if it reached the end.
+    /// Runs [`each_after`](Self::each_after) over the file alone. Returns the file's number of entries if it reached the end.
     fn each_written(
         &self,
         disk: &dyn Disk,
         skips: &dyn Fn(&E) -> bool,
         take: &mut dyn FnMut(E) -> bool,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<u64>, StoreError> {
         let (count, _) = self.written(disk)?;
         // Both are taken before the file is opened, so that it has these entries even if a flush replaces it.
         let (count, sums) = match &*self.state.read() {
@@ -250,7 +249,7 @@ impl<E: Entry> IndexFile<E> {
             State { written: Written::Unknown, .. } => (count, None),
         };
         if count == 0 {
-            return Ok(true);
+            return Ok(Some(count));
         }
         let file = self.open(disk)?;
         let first = partition_point(count, |at| Ok::<_, StoreError>(skips(&self.entry(&*file, at)?)))?;
@@ -259,12 +258,12 @@ impl<E: Entry> IndexFile<E> {
         while at < count {
             for entry in self.chunk(&*file, at..count, sums.as_deref())? {
                 if at >= first && !take(entry) {
-                    return Ok(false);
+                    return Ok(None);
                 }
                 at = at.saturating_add(1);
             }
         }
-        Ok(true)
+        Ok(Some(count))
     }
 
     /// Reads and verifies the first chunk of these entries.

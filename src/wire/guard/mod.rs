@@ -29,6 +29,12 @@ const TEXT_BYTES: usize = 32;
 /// An upper bound for the memory of one unknown tagged field, which may allocate its own tree.
 const TAG_BYTES: usize = 512;
 
+/// What a handler may build for one element of an array: its own form of it, a future, a result and an error message.
+const ELEMENT_WORK_BYTES: usize = 1_280;
+/// How often a handler may copy a string or a block of bytes, including into the response.
+const TEXT_COPIES: usize = 3;
+const BLOB_COPIES: usize = 2;
+
 /// The maximum length of a string in every encoding (V-105).
 const MAX_TEXT_BYTES: usize = 32767;
 
@@ -39,6 +45,9 @@ pub struct BodySize {
     pub consumed: usize,
     /// The most that decoding allocates. Strings and records are slices of the frame and are not counted.
     pub decoded_bytes: usize,
+    /// An estimate of all that decoding and handling it allocate, without records and what the response takes from the
+    /// broker's state.
+    pub work_bytes: usize,
 }
 
 /// Checks the body of a request in a supported version. After an error the caller closes the connection (V-104).
@@ -55,20 +64,36 @@ struct Walk<'a> {
     flexible: bool,
     tags_left: u32,
     decoded_bytes: usize,
+    work_bytes: usize,
+    blob_copies: usize,
     on_new_field: OnNewField<'a>,
 }
 
 impl<'a> Walk<'a> {
     fn through(api: Api, version: i16, body: &'a [u8], on_new_field: OnNewField<'a>) -> Result<BodySize, Malformed> {
         let (cursor, flexible) = (Cursor::new(body), api.is_flexible(version));
-        let mut walk = Self { cursor, version, flexible, tags_left: MAX_UNKNOWN_TAGS, decoded_bytes: 0, on_new_field };
+        let blob_copies = if api == Api::Produce { 0 } else { BLOB_COPIES };
+        let mut walk = Self {
+            cursor,
+            version,
+            flexible,
+            tags_left: MAX_UNKNOWN_TAGS,
+            decoded_bytes: 0,
+            work_bytes: 0,
+            blob_copies,
+            on_new_field,
+        };
         walk.shape(shapes::of(api))?;
         let consumed = body.len().saturating_sub(walk.cursor.remaining());
         if earlier::is_rewritten(api, version) {
             // An id doubles in length.
             walk.charge(consumed.saturating_mul(2))?;
         }
-        Ok(BodySize { consumed, decoded_bytes: walk.decoded_bytes })
+        Ok(BodySize {
+            consumed,
+            decoded_bytes: walk.decoded_bytes,
+            work_bytes: walk.work_bytes.max(walk.decoded_bytes),
+        })
     }
 
     fn shape(&mut self, shape: &'static Shape) -> Result<(), Malformed> {
@@ -108,14 +133,23 @@ impl<'a> Walk<'a> {
     fn content(&mut self, kind: Kind, length: usize) -> Result<(), Malformed> {
         match kind {
             Kind::Text => self.text(length),
-            Kind::Fixed(_) | Kind::Blob => self.cursor.take(length).map(drop),
+            Kind::Fixed(_) | Kind::Blob => {
+                self.count_work(length, self.blob_copies);
+                self.cursor.take(length).map(drop)
+            }
             Kind::Maybe(shape) | Kind::Struct(shape) => self.shape(shape),
             Kind::FixedList(width) => {
                 self.reserve(length, width, width)?;
+                // Numbers of four bytes are partitions, which get a result each.
+                self.count_work(
+                    length,
+                    if width == 4 { ELEMENT_WORK_BYTES } else { width.saturating_mul(BLOB_COPIES) },
+                );
                 self.cursor.take(length.saturating_mul(width)).map(drop)
             }
             Kind::TextList => {
                 self.reserve(length, self.text_width().min_bytes(), TEXT_BYTES)?;
+                self.count_work(length, ELEMENT_WORK_BYTES);
                 for _ in 0..length {
                     let text = self.cursor.length(self.text_width())?;
                     self.text(text.ok_or(Malformed::ForbiddenNull)?)?;
@@ -124,6 +158,7 @@ impl<'a> Walk<'a> {
             }
             Kind::List(shape) => {
                 self.reserve(length, shape.min_bytes(self.version, self.flexible), STRUCT_BYTES)?;
+                self.count_work(length, ELEMENT_WORK_BYTES);
                 for _ in 0..length {
                     self.shape(shape)?;
                 }
@@ -136,6 +171,7 @@ impl<'a> Walk<'a> {
         if length > MAX_TEXT_BYTES {
             return Err(Malformed::StringTooLong);
         }
+        self.count_work(length, TEXT_COPIES);
         self.cursor.take(length).map(drop)
     }
 
@@ -145,6 +181,10 @@ impl<'a> Walk<'a> {
             return Err(Malformed::CountBeyondFrame);
         }
         self.charge(count.saturating_mul(decoded_bytes))
+    }
+
+    fn count_work(&mut self, count: usize, bytes_each: usize) {
+        self.work_bytes = self.work_bytes.saturating_add(count.saturating_mul(bytes_each));
     }
 
     fn charge(&mut self, bytes: usize) -> Result<(), Malformed> {

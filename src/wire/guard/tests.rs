@@ -440,7 +440,7 @@ fn small_elements_do_not_multiply_into_much_memory() {
         body.freeze()
     };
     let max = topics(count);
-    let passed = BodySize { consumed: max.len(), decoded_bytes: MAX_DECODED_BYTES };
+    let passed = BodySize { consumed: max.len(), decoded_bytes: MAX_DECODED_BYTES, work_bytes: count * 1_283 };
     assert_eq!(check(Api::Metadata, 0, &max), Ok(passed));
     assert_eq!(check(Api::Metadata, 0, &topics(count + 1)), Err(Malformed::TooManyElements));
 }

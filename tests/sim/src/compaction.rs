@@ -1,8 +1,11 @@
-//! Compacts one partition under transactions, retention, disk faults and crashes.
+//! Compacts one partition under transactions, retention, disk faults and crashes, while a share group and a consumer
+//! group read it.
 //!
 //! A consumer follows the log and is never behind the cleaner, so it sees every committed record. What it has seen is the
 //! *truth*, with which the compacted log is compared.
 
+mod members;
+mod workers;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -28,9 +31,13 @@ use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
 use crate::swarm::JOURNAL_BYTES;
 use crate::{run::mount, vfs};
+use members::Members;
+use workers::Workers;
 use writer::{ABORTED, Writer};
 
-const STEPS: usize = 6_000;
+const STEPS: usize = 9_000;
+/// The rounds within which the groups must finish their work once the faults have stopped.
+const CALM_ROUNDS: usize = 5_000;
 
 /// What the runs have exercised.
 #[derive(Debug, Default)]
@@ -40,6 +47,10 @@ pub struct Totals {
     pub crashes_in_swaps: u64,
     pub removed_records: usize,
     pub scrubs: u64,
+    pub deliveries: u64,
+    pub redeliveries: u64,
+    /// How often a partition went from one member of the consumer group to another.
+    pub handovers: u64,
 }
 
 /// The key and value at each offset.
@@ -53,6 +64,8 @@ struct World<'a> {
     job: Option<Job>,
     scrub: Option<(LogReader, Scrub)>,
     writers: Vec<Writer>,
+    workers: Workers,
+    members: Members,
     truth: Records,
     /// The offset that the following consumer has reached.
     followed: Offset,
@@ -87,6 +100,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
         merge_span_ms: None,
     };
     let writers = vec![Writer::new(Some("a")), Writer::new(Some("b")), Writer::new(None)];
+    let (workers, members) = (Workers::new(&mut harness, part), Members::new(&mut harness));
     let (truth, promised) = (Records::new(), Vec::new());
     let mut world = World {
         harness,
@@ -96,6 +110,8 @@ pub fn run(seed: u64, totals: &mut Totals) {
         job: None,
         scrub: None,
         writers,
+        workers,
+        members,
         truth,
         followed: 0,
         promised,
@@ -105,6 +121,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
     let trims = world.dice.pick(&[0, 0, 300]);
     for _ in 0..STEPS {
         world.step(trims);
+        world.collect();
         world.trouble();
     }
     world.finish();
@@ -113,7 +130,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
 impl World<'_> {
     fn step(&mut self, trims: u64) {
         let (harness, part) = (&mut self.harness, self.part);
-        match self.dice.roll(12) {
+        match self.dice.roll(18) {
             0 | 1 if !harness.inbox.is_empty() || harness.is_due() => harness.turn_coordinator(),
             2 | 3 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
             4 if harness.parts[&part].sync.is_some() => harness.sync_part(part),
@@ -126,8 +143,48 @@ impl World<'_> {
             11 if self.dice.once_in(60) => harness.settle(),
             11 if self.dice.once_in(trims / 12) => self.trim(),
             11 if self.dice.once_in(2) => self.scrub(),
+            12..=15 => {
+                self.follow();
+                self.workers.act(&mut self.harness, &self.truth, &mut self.dice);
+            }
+            16 => self.members.act(harness, &mut self.dice),
+            17 if self.dice.once_in(12) => harness.advance(self.dice.ms(700)),
+            17 if self.dice.once_in(8) => self.check_groups(),
             _ => harness.advance(self.dice.ms(4)),
         }
+    }
+
+    fn collect(&mut self) {
+        self.workers.collect(&mut self.harness, self.totals);
+        self.members.collect(&mut self.harness, self.totals);
+    }
+
+    fn check_groups(&mut self) {
+        self.harness.run_until_idle();
+        self.collect();
+        if self.harness.broken.is_none() {
+            self.workers.check_parked(&self.harness);
+            self.check();
+        }
+    }
+
+    /// Lets the share group finish all records, and the consumer group share out all partitions.
+    fn finish_groups(&mut self) {
+        (self.workers.is_calm, self.members.is_calm) = (true, true);
+        for _ in 0..CALM_ROUNDS {
+            self.workers.act(&mut self.harness, &self.truth, &mut self.dice);
+            self.members.act(&mut self.harness, &mut self.dice);
+            self.harness.run_for(10);
+            self.collect();
+            if self.workers.start(&self.harness) == Some(self.followed) && self.members.own_all(&self.harness) {
+                return;
+            }
+        }
+        panic!(
+            "P6: the share group is at {:?} of {}, or partitions have no owner",
+            self.workers.start(&self.harness),
+            self.followed
+        );
     }
 
     fn trim(&mut self) {
@@ -143,7 +200,7 @@ impl World<'_> {
     fn clean(&mut self) {
         self.follow();
         let Some(job) = &mut self.job else {
-            let map_bytes = self.dice.pick(&[64, 4_096]);
+            let map_bytes = self.dice.pick(&[64, 512, 4_096]);
             let limits = PassLimits { map_bytes, seed: self.dice.draw(), step_bytes: 600, low_free_bytes: 0 };
             self.job = self.dice.once_in(15).then(|| Job::new(self.settings, limits, self.dice.once_in(3)));
             return;
@@ -231,6 +288,7 @@ impl World<'_> {
             latest.into_iter().filter(|(_, (_, has_value))| *has_value).collect::<Vec<_>>()
         };
         assert_eq!(table(&records), table(&self.truth), "the latest offset of each key");
+        self.workers.check_passed(&self.harness, &records);
         records
     }
 
@@ -282,6 +340,8 @@ impl World<'_> {
         }
         self.fatal = false;
         self.writers.iter_mut().for_each(Writer::disconnect);
+        self.workers.disconnect();
+        self.members.disconnect(&self.harness);
         invariants::nothing_hangs(&self.harness);
         self.check();
     }
@@ -308,6 +368,7 @@ impl World<'_> {
                 break;
             }
         }
+        self.finish_groups();
         let (records, view) = (self.check(), self.harness.published(self.part));
         assert_eq!(view.last_stable, view.high_watermark, "P6: a transaction stays open");
         let by_key: BTreeMap<_, _> = records.values().cloned().collect();

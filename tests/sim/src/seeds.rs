@@ -52,20 +52,22 @@ fn listen() {
 /// Runs one seed, optionally with a known bug enabled.
 #[must_use]
 pub fn run(seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict {
+    let mut run = None;
+    let violation = violation_of(bug, || run.insert(Run::new(seed, tracing)).go());
+    let counts = run.as_ref().map_or([0; 4], Run::counts);
+    let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.harness.trace));
+    Verdict { seed, turns, counts, violation, trace }
+}
+
+/// Runs `play` with a known bug or none, and returns the message of its panic.
+pub fn violation_of(bug: Option<Bug>, play: impl FnOnce()) -> Option<String> {
     listen();
     SAID.with(|said| *said.borrow_mut() = None);
     put_in(bug);
     RUNS.with(|runs| runs.set(true));
-    let mut run = None;
-    let outcome = catch_unwind(AssertUnwindSafe(|| {
-        let run = run.insert(Run::new(seed, tracing));
-        run.go();
-    }));
+    let outcome = catch_unwind(AssertUnwindSafe(play));
     RUNS.with(|runs| runs.set(false));
     put_in(None);
     let said = SAID.with(|said| said.borrow_mut().take());
-    let violation = outcome.err().map(|_| said.unwrap_or_else(|| "it ended without a word".to_owned()));
-    let counts = run.as_ref().map_or([0; 4], Run::counts);
-    let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.harness.trace));
-    Verdict { seed, turns, counts, violation, trace }
+    outcome.err().map(|_| said.unwrap_or_else(|| "it ended without a word".to_owned()))
 }

@@ -9,9 +9,9 @@ use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use oncelog_sim::compaction;
-use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES};
+use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES, OF_GROUPS};
 use oncelog_sim::points;
-use oncelog_sim::seeds::{KEPT, Verdict, run};
+use oncelog_sim::seeds::{KEPT, Verdict, run, violation_of};
 use oncelog_sim::sweep::{self, Selection};
 
 /// How long fresh seeds run, unless `SIM_SECONDS` is set.
@@ -106,17 +106,32 @@ fn a_seed_repeats_itself() {
 
 /// Runs `SIM_COMPACTION_SEEDS` seeds from `SIM_COMPACTION_FROM` on, or a few fresh ones.
 #[test]
-fn compaction_survives_crashes() {
+fn compaction_and_groups_survive_crashes() {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let fresh = SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs()) << 20;
-    let (first, seeds) = (number("SIM_COMPACTION_FROM").unwrap_or(fresh), number("SIM_COMPACTION_SEEDS").unwrap_or(40));
+    let (first, seeds) = (number("SIM_COMPACTION_FROM").unwrap_or(fresh), number("SIM_COMPACTION_SEEDS").unwrap_or(30));
     let mut totals = compaction::Totals::default();
     for seed in first..first + seeds {
         println!("SIM_COMPACTION_FROM={seed} SIM_COMPACTION_SEEDS=1");
         compaction::run(seed, &mut totals);
     }
     say(&format!("compaction, {seeds} seeds from {first}: {totals:?}"));
-    assert!(seeds < 40 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.scrubs > 0, "{totals:?}");
+    let compaction::Totals { crashes_in_swaps, removed_records, scrubs, redeliveries, handovers, .. } = totals;
+    assert!(
+        seeds < 30 || removed_records > 0 && ![crashes_in_swaps, scrubs, redeliveries, handovers].contains(&0),
+        "{totals:?}"
+    );
+}
+
+#[test]
+fn every_known_bug_of_groups_and_compaction_is_seen() {
+    let play = |seed, bug| violation_of(bug, || compaction::run(seed, &mut compaction::Totals::default()));
+    for (bug, name) in OF_GROUPS {
+        let found = (1..=200).find_map(|seed| Some((seed, play(seed, Some(bug))?)));
+        let (seed, violation) = found.unwrap_or_else(|| panic!("{name} is put back and not seen"));
+        say(&format!("{name}: seed {seed}: {:.120}", violation.lines().nth(1).unwrap_or_default()));
+        assert_eq!(play(seed, None), None, "the seed fails without {name} too");
+    }
 }
 
 /// Injects a full disk, an I/O error, a kill and a power cut at the disk changes of a transaction.

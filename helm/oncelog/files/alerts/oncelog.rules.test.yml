@@ -1309,6 +1309,45 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogSyncSlow.md
 
+  - name: "OncelogCompactionBehind: a: one endless sweep; b: a failed partition; c: a short sweep"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_compaction_delay_seconds{job="oncelog",instance="a"}'
+        values: '1700+60x10'
+      - series: 'oncelog_compaction_failed_partitions{job="oncelog",instance="b"}'
+        values: '1x10'
+      - series: 'oncelog_compaction_delay_seconds{job="oncelog",instance="c"}'
+        values: '0+60x10'
+    alert_rule_test:
+      - alertname: OncelogCompactionBehind
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogCompactionBehind
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: Compacted topics keep growing
+              description: >-
+                a has been compacting the same partitions for more than half an hour, or cannot compact one.
+                Their replaced records stay on the disk.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogCompactionBehind.md
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: b
+            exp_annotations:
+              summary: Compacted topics keep growing
+              description: >-
+                b has been compacting the same partitions for more than half an hour, or cannot compact one.
+                Their replaced records stay on the disk.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogCompactionBehind.md
+
   - name: "OncelogOpenFilesHigh: a: 90 of 100; b: 10; c: 90, and is no broker"
     interval: 1m
     input_series:

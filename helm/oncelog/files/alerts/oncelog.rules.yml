@@ -366,6 +366,19 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogSyncSlow.md
 
+      - alert: OncelogCompactionBehind
+        expr: oncelog_compaction_delay_seconds > 1800 or oncelog_compaction_failed_partitions > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Compacted topics keep growing
+          description: >-
+            {{ $labels.instance }} has been compacting the same partitions for more than half an hour, or cannot
+            compact one. Their replaced records stay on the disk.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogCompactionBehind.md
+
       - alert: OncelogOpenFilesHigh
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) oncelog_build_info
         for: 5m

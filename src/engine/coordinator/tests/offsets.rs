@@ -131,7 +131,7 @@ fn a_deleted_topic_removes_its_rows_in_the_same_commit() {
     bench.add("a", a, &[P], &["g"]);
     bench.stage("a", a, "g", (P, 5));
     let topic = bench.coordinator.deletable("t").unwrap();
-    bench.coordinator.delete_topic(&topic);
+    bench.coordinator.delete_topics(std::slice::from_ref(&topic));
     let removed = |key: RowKey| bench.coordinator.rows().changes().any(|(have, value)| *have == key && value.is_none());
     assert!(removed(RowKey::Pending("a".into(), "g".into(), P)));
     assert!(removed(RowKey::Offset("g".into(), Q)));

@@ -85,7 +85,7 @@ fn loading_counts_pending_offsets() {
     assert!(coordinator.complete_if_ready(80, now(0)));
     coordinator.commit();
     assert!(coordinator.is_pending(&key), "the open transaction still carries one");
-    coordinator.remove_offset(&key);
+    coordinator.remove_offsets(vec![key.clone()]);
     coordinator.commit();
     assert!(!coordinator.is_pending(&key), "T-824");
     assert!(coordinator.open_transactions().all(|(_, _, ongoing)| ongoing.staged.is_empty()), "T-824");

@@ -244,7 +244,7 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("delete", |bench, _, _| {
             let topic = bench.coordinator.deletable("t").unwrap();
-            bench.coordinator.delete_topic(&topic);
+            bench.coordinator.delete_topics(&[topic]);
         }),
         ("expire", |bench, _, _| {
             bench.coordinator.expire_ids(0, now(9));

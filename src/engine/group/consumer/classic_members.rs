@@ -66,7 +66,7 @@ impl ConsumerGroup {
             self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect_btree();
         for entry in leaving {
             let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
-            let found = match id.filter(|id| draft.group.members.contains_key(*id)) {
+            let found = match id.filter(|id| draft.group.members.contains_key(id)) {
                 None => Err(Refusal::UnknownMemberId),
                 Some(id) if entry.member.is_empty() || *id == entry.member => Ok(id.clone()),
                 Some(_) => Err(Refusal::FencedInstanceId),
@@ -160,7 +160,7 @@ impl Draft<'_> {
         let (resubscribes, protocol) = (before.subscribed != member.subscribed, member.first_protocol());
         self.renew_session(id, member.session_timeout_ms);
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
-self.group.presences.update(id, |presence| presence.owed = Some(Owed::Sync { until_ms }));
+        self.group.presences.update(id, |presence| presence.owed = Some(Owed::Sync { until_ms }));
         self.group.put(member);
         if known.is_none() || resubscribes {
             self.raise_epoch();

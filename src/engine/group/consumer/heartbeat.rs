@@ -1,6 +1,6 @@
 //! ConsumerGroupHeartbeat: joins, subscriptions, acknowledgments and leaves (G-512 to G-516, G-525, G-535).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
@@ -33,6 +33,8 @@ pub struct HeartbeatRequest {
     pub assignor: Option<String>,
     /// The partitions that the member is consuming.
     pub owned: Option<Vec<(TopicId, Vec<i32>)>>,
+    /// Senders with equal values here may describe the same topics, so one match of a pattern serves them all.
+    pub viewer: Arc<str>,
     /// The answer to [`HeartbeatOutcome::NeedsMatch`].
     pub matched: Option<MatchedTopics>,
 }
@@ -185,6 +187,7 @@ impl Draft<'_> {
             Ok(subscribed) => subscribed,
             Err(pattern) => return Ok((HeartbeatOutcome::NeedsMatch { pattern, revision: context.revision }, None)),
         };
+        let moves_others = request.matched.as_ref().is_some_and(|fresh| self.share_match(fresh, &request.viewer));
         let member = updated(&before, request, subscribed, config);
         let (old, new) = (&before.subscribed, &member.subscribed);
         let resubscribes = !Arc::ptr_eq(old, new) && (old.names != new.names || old.pattern != new.pattern);
@@ -194,7 +197,7 @@ impl Draft<'_> {
         self.group.put(member);
         if known.is_none() || resubscribes || !self.departures.is_empty() {
             self.raise_epoch();
-        } else if may_move {
+        } else if may_move || moves_others {
             self.reassign();
         }
         self.follow_topics();
@@ -253,13 +256,21 @@ impl Draft<'_> {
         let old = if request.epoch == JOIN { Arc::default() } else { Arc::clone(&before.subscribed) };
         let pattern = request.pattern.clone().or_else(|| old.pattern.clone()).filter(|pattern| !pattern.is_empty());
         let revision = self.context.revision;
-        let matched_at = self.group.presences.get(&request.member).and_then(|presence| presence.matched_at);
+        let matched_at = self
+            .group
+            .presences
+            .get(&request.member)
+            .filter(|presence| presence.viewer.as_ref() == Some(&request.viewer))
+            .and_then(|presence| presence.matched_at);
         let fresh = request.matched.as_ref().filter(|matched| Some(&matched.pattern) == pattern.as_ref());
         let none = BTreeSet::new();
         let matched = match (&pattern, fresh) {
             (None, _) => &none,
             (Some(_), Some(fresh)) => {
-                self.group.presences.update(&request.member, |presence| presence.matched_at = Some(fresh.revision));
+                self.group.presences.update(&request.member, |presence| {
+                    presence.matched_at = Some(fresh.revision);
+                    presence.viewer = Some(Arc::clone(&request.viewer));
+                });
                 &fresh.topics
             }
             (Some(_), None) if pattern == old.pattern && matched_at == Some(revision) => &old.matched,
@@ -270,6 +281,30 @@ impl Draft<'_> {
         }
         let names = request.names.as_ref().unwrap_or(&old.names).clone();
         Ok(Arc::new(Subscribed { names, pattern, matched: matched.clone() }))
+    }
+
+    /// Gives a match to all members that would find the same, so that a new topic costs a group one match and one
+    /// assignment. Returns whether a subscription changed.
+    fn share_match(&mut self, fresh: &MatchedTopics, viewer: &Arc<str>) -> bool {
+        let mut renewed: BTreeMap<*const Subscribed, Option<Arc<Subscribed>>> = BTreeMap::new();
+        let members = self.group.members.clone();
+        for member in members.values().filter(|member| member.subscribed.pattern.as_ref() == Some(&fresh.pattern)) {
+            let presence = self.group.presences.get(&member.id);
+            if !presence.is_some_and(|it| it.viewer.as_ref() == Some(viewer) && it.matched_at < Some(fresh.revision)) {
+                continue;
+            }
+            self.group.presences.update(&member.id, |presence| presence.matched_at = Some(fresh.revision));
+            let Subscribed { names, pattern, matched } = &*member.subscribed;
+            let renew = || {
+                Arc::new(Subscribed { names: names.clone(), pattern: pattern.clone(), matched: fresh.topics.clone() })
+            };
+            let entry = renewed.entry(Arc::as_ptr(&member.subscribed));
+            if let Some(subscribed) = entry.or_insert_with(|| (*matched != fresh.topics).then(renew)) {
+                self.group
+                    .insert(ConsumerMember { subscribed: Arc::clone(subscribed), ..ConsumerMember::clone(member) });
+            }
+        }
+        renewed.values().any(Option::is_some)
     }
 
     fn answer(

@@ -6,18 +6,20 @@ use bytes::Bytes;
 
 use super::member::ConsumerMember;
 use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
-use crate::engine::group::{Departure, DepartureReason};
+use crate::engine::group::{Deadlines, Departure, DepartureReason};
 use crate::engine::shared_map::SharedMap;
 use crate::engine::{MemberId, Now};
 
 /// What is known of a member only in memory. Times are monotonic milliseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Presence {
     session_until_ms: i64,
     revoke_until_ms: Option<i64>,
     pub(super) owed: Option<Owed>,
     /// The revision of topics and ACLs that the member's pattern was matched against.
     pub(super) matched_at: Option<u64>,
+    /// The [viewer](super::HeartbeatRequest::viewer) of that match.
+    pub(super) viewer: Option<Arc<str>>,
 }
 
 /// The request that a classic member owes, and its deadline.
@@ -49,11 +51,11 @@ impl Presence {
     }
 }
 
-/// The presence of each member. Every heartbeat changes one, which must not copy or visit the others.
+/// The presence of each member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Presences {
     by_id: SharedMap<MemberId, Presence>,
-    by_deadline: SharedMap<(i64, MemberId), ()>,
+    deadlines: Deadlines,
 }
 
 impl Presences {
@@ -63,28 +65,17 @@ impl Presences {
 
     /// Changes a member's presence, and creates it if necessary.
     pub(super) fn update(&mut self, id: &MemberId, change: impl FnOnce(&mut Presence)) {
-        let before = self.get(id).copied();
-        let mut presence = before.unwrap_or_default();
+        let mut presence = self.get(id).cloned().unwrap_or_default();
         change(&mut presence);
-        self.replace(id, before, presence);
-    }
-
-    fn replace(&mut self, id: &MemberId, before: Option<Presence>, presence: Presence) {
-        if before == Some(presence) {
-            return;
+        if self.get(id) != Some(&presence) {
+            self.deadlines.set(id, presence.deadline().0);
+            self.by_id.insert(id.clone(), presence);
         }
-        if let Some(before) = before {
-            self.by_deadline.remove(&(before.deadline().0, id.clone()));
-        }
-        self.by_deadline.insert((presence.deadline().0, id.clone()), ());
-        self.by_id.insert(id.clone(), presence);
     }
 
     pub(super) fn remove(&mut self, id: &MemberId) {
-        if let Some(presence) = self.by_id.get(id) {
-            self.by_deadline.remove(&(presence.deadline().0, id.clone()));
-            self.by_id.remove(id);
-        }
+        self.deadlines.remove(id);
+        self.by_id.remove(id);
     }
 }
 
@@ -95,7 +86,7 @@ pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
 impl ConsumerGroup {
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
-        self.presences.by_deadline.iter().next().map(|((until_ms, _), ())| *until_ms)
+        self.presences.deadlines.first()
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
@@ -114,7 +105,7 @@ impl ConsumerGroup {
 impl Draft<'_> {
     pub(super) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
         let until_ms = after(self.context.now, session_timeout_ms);
-self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);
+        self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);
     }
 
     /// Starts or stops the time that the member has to give up partitions.
@@ -144,7 +135,7 @@ self.group.presences.update(id, |presence| presence.session_until_ms = until_ms)
     /// have that as their generation.
     pub(super) fn finish_removals(mut self) -> ConsumerStep {
         if !self.departures.is_empty() && !self.group.can_downgrade() {
-            self.raise_epoch();
+            self.raise_epoch_within_memory();
         }
         self.finish()
     }

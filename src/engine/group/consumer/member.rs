@@ -95,7 +95,8 @@ impl ConsumerMember {
 
     /// Estimates the memory of what the member has sent.
     pub(super) fn stated_bytes(&self) -> usize {
-        let optional = [self.instance.as_ref().map(InstanceId::as_str), self.rack.as_deref(), self.subscribed.pattern.as_deref()];
+        let optional =
+            [self.instance.as_ref().map(InstanceId::as_str), self.rack.as_deref(), self.subscribed.pattern.as_deref()];
         let [instance, rack, pattern] = optional.map(Option::unwrap_or_default);
         let texts = [self.id.as_str(), &self.client_id, instance, rack, pattern];
         let own = member_bytes(&texts, self.classic_protocols().unwrap_or_default());

@@ -30,11 +30,11 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{AnyGroup, Departure, GroupReply};
 use crate::engine::catalog::Catalog;
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use assignors::Assignor;
@@ -66,7 +66,7 @@ pub struct ConsumerGroup {
     epoch: i32,
     /// The wall-clock time at which the last member left. It means nothing while the group has members.
     empty_since_ms: i64,
-    members: Arc<BTreeMap<MemberId, Arc<ConsumerMember>>>,
+    members: SharedMap<MemberId, Arc<ConsumerMember>>,
     /// It has exactly the ids of `members`. Not stored.
     presences: Presences,
     /// The sums of the members' estimates of their memory.
@@ -101,6 +101,8 @@ pub struct ConsumerStep {
 /// A step in the making. Dropping it changes nothing.
 struct Draft<'a> {
     group: ConsumerGroup,
+    /// The group's memory when the step began.
+    bytes_before: usize,
     context: StepContext<'a>,
     replies: Vec<(ReplyTo, GroupReply)>,
     departures: Vec<Departure>,
@@ -111,9 +113,10 @@ impl ConsumerGroup {
         Self {
             epoch,
             empty_since_ms: now.wall_ms,
-            members: Arc::default(),
+            members: SharedMap::default(),
             presences: Presences::default(),
- stated_bytes: 0, derived_bytes: 0,
+            stated_bytes: 0,
+            derived_bytes: 0,
             assigned_at: None,
             rebalances: [None; 3],
         }
@@ -138,7 +141,7 @@ impl ConsumerGroup {
     }
 
     fn draft<'a>(&self, context: StepContext<'a>) -> Draft<'a> {
-        Draft { group: self.clone(), context, replies: Vec::new(), departures: Vec::new() }
+        Draft { group: self.clone(), bytes_before: self.bytes(), context, replies: Vec::new(), departures: Vec::new() }
     }
 
     fn holder(&self, instance: &InstanceId) -> Option<&Arc<ConsumerMember>> {
@@ -173,14 +176,18 @@ impl ConsumerGroup {
     fn insert(&mut self, member: ConsumerMember) {
         self.stated_bytes = self.stated_bytes.saturating_add(member.stated_bytes());
         self.derived_bytes = self.derived_bytes.saturating_add(member.derived_bytes());
-        if let Some(replaced) = Arc::make_mut(&mut self.members).insert(member.id.clone(), Arc::new(member)) {
+        if let Some(replaced) = self.members.get(&member.id).cloned() {
             self.discount(&replaced);
         }
+        self.members.insert(member.id.clone(), Arc::new(member));
     }
 
     fn take(&mut self, id: &MemberId) -> Option<Arc<ConsumerMember>> {
+        let member = Arc::clone(self.members.get(id)?);
         self.presences.remove(id);
-        Arc::make_mut(&mut self.members).remove(id).inspect(|member| self.discount(member))
+        self.members.remove(id);
+        self.discount(&member);
+        Some(member)
     }
 
     fn discount(&mut self, member: &ConsumerMember) {

@@ -1,11 +1,11 @@
 //! Computes the targets, and moves a member toward its own (G-521 to G-533).
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use super::member::{ConsumerMember, Held};
 use super::{Assignor, ConsumerGroup, Draft};
 use crate::engine::{CollectBTree, MemberId, PartitionId, sort_by_key};
+use crate::known_bugs::{Bug, is_in};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
@@ -22,7 +22,9 @@ impl ConsumerGroup {
             if free.is_empty() {
                 break;
             }
-            for part in other.assigned.keys().chain(other.revoking.keys()) {
+            for part in
+                other.assigned.keys().chain(other.revoking.keys().filter(|_| !is_in(Bug::RevokedPartitionReassigned)))
+            {
                 free.remove(part);
             }
         }
@@ -34,6 +36,17 @@ impl Draft<'_> {
     /// Begins a new epoch, because members or subscriptions have changed (G-522).
     pub(super) fn raise_epoch(&mut self) {
         self.assign();
+        self.begin_epoch();
+    }
+
+    /// Begins a new epoch in a step that cannot be refused. If new topics would make the group grow, they and the new
+    /// targets are left to the next heartbeat, which can be.
+    pub(super) fn raise_epoch_within_memory(&mut self) {
+        let unassigned = self.group.clone();
+        self.assign();
+        if self.group.bytes() > self.bytes_before {
+            self.group = ConsumerGroup { assigned_at: None, ..unassigned };
+        }
         self.begin_epoch();
     }
 
@@ -59,7 +72,7 @@ impl Draft<'_> {
 
     /// Returns whether a target changed.
     fn assign(&mut self) -> bool {
-        let before = Arc::clone(&self.group.members);
+        let before = self.group.members.clone();
         let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
         // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
         sort_by_key(&mut members, |member| (member.instance.is_none(), member.instance.as_ref()));

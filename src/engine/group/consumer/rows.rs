@@ -24,6 +24,7 @@ use crate::engine::catalog::Catalog;
 use crate::engine::fields::{Reader, Writer};
 use crate::engine::group::row::{protocols, put_protocols};
 use crate::engine::group::{GroupRow, RowState};
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{CollectBTree, InstanceId, MemberId, Now, PartitionId, TopicName};
 
 const VERSION: u8 = 1;
@@ -56,13 +57,11 @@ impl ConsumerGroup {
             let head = |epoch: i32| Writer::versioned(VERSION).u8(HEAD).i32(epoch).finish();
             rows.push((MemberId::from(""), epoch.map(head)));
         }
-        let none = Arc::default();
+        let none = SharedMap::default();
         let [old, new] = [before, after].map(|group| group.map_or(&none, |group| &group.members));
-        if !Arc::ptr_eq(old, new) {
-            rows.extend(old.keys().filter(|id| !new.contains_key(*id)).map(|id| (id.clone(), None)));
-            let changed = new.iter().filter(|(id, member)| !old.get(*id).is_some_and(|old| Arc::ptr_eq(old, member)));
-            rows.extend(changed.map(|(id, member)| (id.clone(), Some(encode(member)))));
-        }
+        rows.extend(old.unshared(new).filter(|(id, _)| !new.contains_key(id)).map(|(id, _)| (id.clone(), None)));
+        let changed = new.unshared(old).filter(|(id, member)| !old.get(id).is_some_and(|old| Arc::ptr_eq(old, member)));
+        rows.extend(changed.map(|(id, member)| (id.clone(), Some(encode(member)))));
         rows
     }
 

@@ -15,15 +15,16 @@ mod session;
 mod tests;
 mod window;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::consumer::{HeartbeatError, HeartbeatReply, MAX_NAMES, TopicParts};
 use super::roster::{member_bytes, names_bytes};
-use super::{Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
+use super::{Deadlines, Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
 use crate::engine::catalog::{Catalog, Topic};
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{CollectBTree, MemberId, Now, Refusal, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, Verdict};
@@ -51,7 +52,11 @@ pub struct ShareGroup {
     epoch: i32,
     /// When a member last left.
     left_wall_ms: i64,
-    members: Arc<BTreeMap<MemberId, Arc<ShareMember>>>,
+    members: SharedMap<MemberId, Arc<ShareMember>>,
+    /// When each member's session times out.
+    sessions: Deadlines,
+    /// The estimated memory of the members.
+    bytes: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -126,7 +131,13 @@ impl ShareHeartbeat {
 
 impl ShareGroup {
     pub fn new(now: Now) -> Self {
-        Self { epoch: 1, left_wall_ms: now.wall_ms, members: Arc::default() }
+        Self {
+            epoch: 1,
+            left_wall_ms: now.wall_ms,
+            members: SharedMap::default(),
+            sessions: Deadlines::default(),
+            bytes: 0,
+        }
     }
 
     /// Returns the wall-clock time since which the group has had no members. It is not before the last startup.
@@ -185,14 +196,16 @@ impl ShareGroup {
             interval_ms: context.settings.share_heartbeat_interval_ms,
             assignment: (!is_informed).then(|| member.assignment(context.catalog)),
         };
-        Arc::make_mut(&mut step.next.members).insert(member.id.clone(), Arc::new(member));
+        step.next.bytes = self.bytes.saturating_sub(known.map_or(0, |known| known.bytes)).saturating_add(member.bytes);
+        step.next.sessions.set(&member.id, context.now.mono_ms.saturating_add(member.session_timeout_ms.into()));
+        step.next.members.insert(member.id.clone(), Arc::new(member));
         Ok((reply, step))
     }
 
     /// Removes the members whose session has timed out.
     pub fn expire(&self, now: Now) -> ShareStep {
         let mut step = ShareStep { next: self.clone(), departures: Vec::new() };
-        for member in self.members.values().filter(|member| member.deadline() <= now.mono_ms) {
+        for member in self.sessions.due(now.mono_ms).filter_map(|id| self.members.get(id)) {
             step.remove(member, DepartureReason::SessionTimedOut, now);
         }
         step
@@ -204,7 +217,7 @@ impl ShareGroup {
 
     /// Returns the end of the first session to time out, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
-        self.members().map(ShareMember::deadline).min()
+        self.sessions.first()
     }
 
     pub fn epoch(&self) -> i32 {
@@ -217,7 +230,7 @@ impl ShareGroup {
 
     /// Estimates the memory of its members.
     pub fn bytes(&self) -> usize {
-        self.members().map(|member| member.bytes).sum()
+        self.bytes
     }
 
     pub fn member_count(&self) -> usize {
@@ -258,7 +271,9 @@ impl ShareGroup {
 
 impl ShareStep {
     fn remove(&mut self, member: &ShareMember, reason: DepartureReason, now: Now) {
-        Arc::make_mut(&mut self.next.members).remove(&member.id);
+        self.next.members.remove(&member.id);
+        self.next.sessions.remove(&member.id);
+        self.next.bytes = self.next.bytes.saturating_sub(member.bytes);
         self.next.raise_epoch();
         self.next.left_wall_ms = now.wall_ms;
         let logged = Member {
@@ -287,10 +302,6 @@ impl ShareMember {
             indexes: (0..topic.partition_count()).collect(),
         };
         topics(&self.names, catalog).map(whole).collect()
-    }
-
-    fn deadline(&self) -> i64 {
-        self.heard_mono_ms.saturating_add(self.session_timeout_ms.into())
     }
 }
 

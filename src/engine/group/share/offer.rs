@@ -7,6 +7,7 @@ use super::Acquired;
 use crate::engine::Offset;
 use crate::engine::batch::thin::each_record;
 use crate::engine::batch::{Header, RecordsError};
+use crate::known_bugs::{Bug, is_in};
 
 /// No group may lock more records than this, so further ranges would be of no use.
 const MAX_RANGES: usize = 10_000;
@@ -24,8 +25,14 @@ impl Offer {
     /// Describes whole batches that were read for `covered`, of which nothing below `from` is to be delivered. `aborted`
     /// has the producer id and first offset of each transaction to leave out, in the order of the offsets. Clients of
     /// share groups do not filter those themselves.
-    pub fn of(covered: Range<Offset>, from: Offset, bytes: &[u8], aborted: &[(i64, Offset)]) -> Result<Self, RecordsError> {
-        let (mut ahead, mut aborting) = (aborted.iter().peekable(), BTreeSet::new());
+    pub fn of(
+        covered: Range<Offset>,
+        from: Offset,
+        bytes: &[u8],
+        aborted: &[(i64, Offset)],
+    ) -> Result<Self, RecordsError> {
+        let (mut ahead, mut aborting) =
+            (aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable(), BTreeSet::new());
         let mut batches = Vec::new();
         for (header, place) in headers(bytes) {
             while let Some((producer_id, _)) = ahead.next_if(|(_, first)| *first <= header.last_offset()) {
@@ -37,7 +44,7 @@ impl Offer {
                 break;
             } else if header.count == 0 || header.is_transactional() && aborting.contains(&header.producer_id) {
                 continue;
-            } else if is_thinned(&header) {
+            } else if is_thinned(&header) && !is_in(Bug::GapsAcquired) {
                 add_records(&mut batches, bytes.get(place).unwrap_or_default(), &header, from)?;
             } else {
                 batches.push(header.base_offset.max(from)..header.next_offset());
@@ -71,7 +78,12 @@ fn is_thinned(header: &Header) -> bool {
     (1..header.next_offset().saturating_sub(header.base_offset)).contains(&header.count.into())
 }
 
-fn add_records(ranges: &mut Vec<Range<Offset>>, batch: &[u8], header: &Header, from: Offset) -> Result<(), RecordsError> {
+fn add_records(
+    ranges: &mut Vec<Range<Offset>>,
+    batch: &[u8],
+    header: &Header,
+    from: Offset,
+) -> Result<(), RecordsError> {
     each_record(batch, header, |record| {
         let (next, has_room) = (record.offset.saturating_add(1), ranges.len() <= MAX_RANGES);
         match ranges.last_mut() {

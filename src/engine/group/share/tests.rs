@@ -1,5 +1,7 @@
 #![expect(clippy::arithmetic_side_effects, reason = "the numbers of a test are small")]
 
+use std::collections::BTreeMap;
+
 use std::ops::Range;
 
 use proptest::prelude::*;
@@ -58,7 +60,7 @@ fn a_fetch_acquires_within_its_allowance_and_the_window() {
         (0, 2, false, vec![0, 1], "G-704: the limit holds inside a batch"),
         (0, 2, true, vec![0, 1, 2, 3], "G-704: the batch is finished"),
         (2, 3, false, vec![2, 3, 6], "G-705: offsets without a record do not count"),
-        (0, 99, true, vec![0, 1, 2, 3, 6, 7, 8, 9], "G-704: the window has ten offsets"),
+        (0, 99, true, vec![0, 1, 2, 3, 6, 7, 8, 9, 10, 11], "G-704: the window has ten records"),
         (12, 99, true, (30..40).collect(), "G-705: a gap at the start does not fill the window"),
     ] {
         let acquired = fetch(&mut Window::starting_at(start), "a", Allowance::of(records, finishes_batch), at(0));

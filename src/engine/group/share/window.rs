@@ -13,6 +13,7 @@ use std::ops::Range;
 use super::{AckBatch, Offer, Verdict};
 use crate::engine::group::GroupSettings;
 use crate::engine::{CollectBTree, MemberId, Now, Offset, Refusal};
+use crate::known_bugs::{Bug, is_in};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,8 +126,7 @@ impl Window {
     }
 
     pub fn from_row(row: WindowRow) -> Self {
-        let state =
-            |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
+        let state = |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
         let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect_btree();
         let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
         window.tidy();
@@ -229,7 +229,8 @@ impl Window {
         now: Now,
     ) -> Vec<Acquired> {
         let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
-        let mut taking = Taking { member, settings, allowance, until_mono_ms, room: self.room(settings), acquired: Vec::new() };
+        let mut taking =
+            Taking { member, settings, allowance, until_mono_ms, room: self.room(settings), acquired: Vec::new() };
         let mut from = offer.covered.start;
         for batch in &offer.batches {
             self.skip(from..batch.start);
@@ -347,7 +348,9 @@ impl Window {
             let RecordState::Acquired { deliveries, until_mono_ms, .. } = state else { continue };
             let next = match until_mono_ms <= now.mono_ms {
                 false => continue,
-                true if deliveries >= settings.delivery_limit => counted(&mut tally.exhausted, &run, finished(&run)),
+                true if deliveries >= settings.delivery_limit || is_in(Bug::ExpiredLockFinishes) => {
+                    counted(&mut tally.exhausted, &run, finished(&run))
+                }
                 true => counted(&mut tally.abandoned, &run, RecordState::Available { deliveries }),
             };
             self.runs.insert(run.start, next);

@@ -18,9 +18,9 @@ fn heartbeats() {
     ] {
         let mut bench = Bench::in_state(state);
         bench.set_clock(bench.now.mono_ms + 500);
-        let before = bench.group.sessions.get(&claim.member).copied();
+        let before = bench.group.sessions.get(&claim.member);
         assert_eq!(bench.heartbeat(&claim), expected, "G-451 {rule}");
-        let after = bench.group.sessions.get(&claim.member).copied();
+        let after = bench.group.sessions.get(&claim.member);
         let restarts = matches!(expected, Ok(()) | Err(Refusal::RebalanceInProgress));
         assert_eq!(after > before, restarts, "G-451 {rule}: session");
         assert!(!bench.stored, "G-481");

@@ -293,7 +293,10 @@ impl Bench {
 /// Checks the invariants of every group (V-1202).
 fn check_invariants(group: &Group) {
     let ids = group.roster.ids();
-    assert!(group.sessions.keys().eq(&ids), "sessions and members differ");
+    assert!(
+        group.sessions.len() == ids.len() && ids.iter().all(|id| group.sessions.get(id).is_some()),
+        "sessions and members differ"
+    );
     assert!(group.pending.keys().all(|id| !ids.contains(id)), "a pending member");
     let statics = group.roster.iter().filter_map(|m| m.instance.clone().map(|i| (i, m.id.clone())));
     for (i, id) in statics {

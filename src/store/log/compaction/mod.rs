@@ -8,7 +8,9 @@
 //! Only segments below the stored recovery point are rewritten, which neither journal replay nor recovery scans.
 
 mod output;
+mod overflow;
 mod pass;
+mod runs;
 mod source;
 mod swap;
 

@@ -15,7 +15,7 @@ use crate::store::log::segment::{LogDir, REBUILD_INTERVAL, WALK_BYTES, path_text
 use crate::store::log::window::as_u64;
 
 /// The file is flushed whenever this much is unflushed. A flush of the whole file system then never waits for more.
-const SYNC_BYTES: u64 = 8 << 20;
+pub(super) const SYNC_BYTES: u64 = 8 << 20;
 
 /// Dropping an unfinished output removes its files.
 pub(super) struct Output {
@@ -137,6 +137,6 @@ impl Drop for Output {
     }
 }
 
-fn free_bytes(location: &LogDir) -> Result<u64, StoreError> {
+pub(super) fn free_bytes(location: &LogDir) -> Result<u64, StoreError> {
     location.disk.free_bytes().map_err(|error| StoreError::from_read("free disk space", &error))
 }

@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::output::Output;
+use super::overflow::Overflow;
+use super::runs::Runs;
 use super::source::{AbortedLookup, Batches};
 use super::swap::{Change, Replacement};
 use crate::engine::Offset;
 use crate::engine::batch::Header;
 use crate::engine::batch::thin::each_record;
-use crate::engine::compaction::{Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules};
+use crate::engine::compaction::{
+    Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules, Superseded,
+};
 use crate::engine::log::segments::relative;
 use crate::store::StoreError;
 use crate::store::disk::File;
@@ -55,6 +59,11 @@ pub struct Pass {
     /// The end of the last segment that is known to have gaps.
     gaps_end: Offset,
     rules: SieveRules,
+    /// The offset at which the map was full, once it has been.
+    full_at: Option<Offset>,
+    has_mapped_again: bool,
+    /// See [`Overflow::firsts`].
+    firsts: BTreeMap<Offset, i64>,
     aborted: AbortedLookup,
     sieve: Sieve,
     phase: Phase,
@@ -67,6 +76,9 @@ pub struct Pass {
 
 enum Phase {
     Mapping,
+    /// The map was full, so the log is read from its start.
+    Numbering(Box<Overflow>),
+    Merging(Box<Overflow>),
     /// Holds the group that is being read, if one is begun.
     Sifting(Option<Box<Group>>),
     /// Holds a change for the next step, and the phase after it.
@@ -100,6 +112,7 @@ impl Pass {
         let (segments, before) = (reader.shared.segments(), *reader.shared.progress.lock());
         let rules = SieveRules {
             map: KeyMap::new(limits.map_bytes, limits.seed),
+            superseded: Superseded::default(),
             map_end: end,
             clean_end: before.clean_end,
             stable,
@@ -109,8 +122,11 @@ impl Pass {
             follow_up_ms: settings.follow_up_ms,
         };
         Self {
-            at: segments.partition_point(|segment| segment.base <= before.clean_end).saturating_sub(1),
+            at: first_dirty(&segments, &before),
             rules,
+            full_at: None,
+            has_mapped_again: false,
+            firsts: BTreeMap::new(),
             reader,
             settings,
             limits,
@@ -135,7 +151,9 @@ impl Pass {
         let mut read = 0_u64;
         while read < self.limits.step_bytes {
             let step = match std::mem::replace(&mut self.phase, Phase::Done) {
-                Phase::Mapping => self.map_batch()?,
+                Phase::Mapping => self.map_batch().or_else(|error| self.without_runs(error))?,
+                Phase::Numbering(overflow) => self.number_batch(overflow).or_else(|error| self.without_runs(error))?,
+                Phase::Merging(overflow) => self.merge(overflow)?,
                 Phase::Sifting(Some(group)) => self.sift_batch(group)?,
                 Phase::Sifting(None) => self.begin_group(),
                 Phase::Changing(change, next) => {
@@ -202,20 +220,79 @@ impl Pass {
             mapped
                 .map_err(|error| batches.chain.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
         }
-        if let Some(offset) = full_at {
-            return Ok(self.end_mapping(offset));
+        match full_at {
+            Some(offset) if self.full_at.replace(offset).is_some() => return Ok(self.end_mapping(offset)),
+            Some(_) => return self.begin_numbering(&batches),
+            None => {}
         }
         self.put_back(batches);
         self.phase = Phase::Mapping;
         Ok(read_of(&header))
     }
 
-    fn end_mapping(&mut self, map_end: Offset) -> Step {
-        // Retention may have deleted the oldest segments meanwhile, and could do so during every attempt.
-        let first_base = self.reader.first_base();
-        let at = self.segments.partition_point(|segment| segment.base < first_base);
-        (self.rules.map_end, self.at, self.phase) = (map_end, at, Phase::Sifting(None));
+    fn begin_numbering(&mut self, Batches { chain, .. }: &Batches) -> Result<Step, StoreError> {
+        self.rules.map = KeyMap::new(0, self.limits.seed);
+        let runs = Runs::create(&chain.segment.location, chain.segment.base, self.limits.low_free_bytes)?;
+        (self.at, self.phase) = (self.first_segment(), Phase::Numbering(Box::new(Overflow::new(runs, &self.limits))));
+        Ok(Step::Read(0))
+    }
+
+    fn number_batch(&mut self, mut overflow: Box<Overflow>) -> Result<Step, StoreError> {
+        let Some(mut batches) = self.take_batches()? else { return self.end_numbering(overflow, self.end) };
+        let header = batches.advance()?;
+        let counts = !header.is_control() && !self.aborted.holds(&self.reader, &header)?;
+        if !overflow.add(&mut batches, &header, counts)? {
+            return self.end_numbering(overflow, header.base_offset);
+        }
+        self.put_back(batches);
+        self.phase = Phase::Numbering(overflow);
+        Ok(read_of(&header))
+    }
+
+    fn end_numbering(&mut self, mut overflow: Box<Overflow>, reached: Offset) -> Result<Step, StoreError> {
+        if Some(reached) <= self.full_at {
+            return Ok(self.map_again());
+        }
+        overflow.close()?;
+        (self.rules.map_end, self.phase) = (reached, Phase::Merging(overflow));
+        Ok(Step::Read(0))
+    }
+
+    /// On a full disk, a pass that covers fewer keys may still free some space.
+    fn without_runs(&mut self, error: StoreError) -> Result<Step, StoreError> {
+        if matches!(error, StoreError::Full(_)) && self.full_at.is_some() && !self.has_mapped_again {
+            Ok(self.map_again())
+        } else {
+            Err(error)
+        }
+    }
+
+    /// Goes back to the map, and this time as far as that reaches. The next pass continues from there.
+    fn map_again(&mut self) -> Step {
+        self.rules.map = KeyMap::new(self.limits.map_bytes, self.limits.seed);
+        (self.at, self.phase) = (first_dirty(&self.segments, &self.before), Phase::Mapping);
+        self.has_mapped_again = true;
         Step::Read(0)
+    }
+
+    fn merge(&mut self, mut overflow: Box<Overflow>) -> Result<Step, StoreError> {
+        if let Some(bytes) = overflow.merge()? {
+            self.phase = Phase::Merging(overflow);
+            return Ok(Step::Read(bytes));
+        }
+        (self.rules.superseded, self.firsts) = (overflow.superseded, overflow.firsts);
+        Ok(self.end_mapping(self.rules.map_end))
+    }
+
+    fn end_mapping(&mut self, map_end: Offset) -> Step {
+        (self.rules.map_end, self.at, self.phase) = (map_end, self.first_segment(), Phase::Sifting(None));
+        Step::Read(0)
+    }
+
+    /// Retention may have deleted the oldest segments meanwhile, and could do so during every attempt.
+    fn first_segment(&self) -> usize {
+        let first_base = self.reader.first_base();
+        self.segments.partition_point(|segment| segment.base < first_base)
     }
 
     /// Begins the next group, or returns the pass's last change if there is none.
@@ -241,7 +318,9 @@ impl Pass {
         let header = batches.advance()?;
         let merges = batches.is_done() && self.merges_next(&group, &batches, &header)?;
         let is_aborted = self.aborted.holds(&self.reader, &header)?;
-        let place = Place { is_aborted, ends_segment: batches.is_done() && !merges };
+        let first_record =
+            self.firsts.get(&batches.chain.segment.base).map(|first| first.saturating_add(batches.records.start));
+        let place = Place { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
         let fate = self.sieve.sift(batches.bytes()?, &header, place, &self.rules);
         let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
@@ -294,6 +373,10 @@ impl Pass {
         self.gaps_end = self.gaps_end.max(end);
         Ok(Some(Step::Change(Box::new(Change::new(&self.reader, self.progress(), Some(replacement))))))
     }
+}
+
+fn first_dirty(segments: &[Arc<Segment>], progress: &Progress) -> usize {
+    segments.partition_point(|segment| segment.base <= progress.clean_end).saturating_sub(1)
 }
 
 fn read_of(header: &Header) -> Step {

@@ -25,6 +25,8 @@ pub(super) struct Batches {
     pub(super) end: Offset,
     /// Whether offsets were missing before a batch.
     pub(super) has_gaps: bool,
+    /// The numbers of the current batch's records, counted from the segment's first.
+    pub(super) records: std::ops::Range<i64>,
 }
 
 impl Batches {
@@ -35,7 +37,7 @@ impl Batches {
         // The progress file may be lost, so any segment may have gaps. A damaged base offset still shows in one that has
         // none, as an overlap with the next batch or segment.
         let chain = Chain::new(&reader.shared, segment, file, Some(end), end)?;
-        Ok(Self { window: chain.window(WALK_BYTES), chain, pos: 0, end, has_gaps: false })
+        Ok(Self { window: chain.window(WALK_BYTES), chain, pos: 0, end, has_gaps: false, records: 0..0 })
     }
 
     /// Whether the segment's last batch has been returned.
@@ -54,6 +56,7 @@ impl Batches {
             self.chain.verify_bytes(&header, batch)?;
             self.has_gaps |= header.base_offset != self.chain.reached;
             self.chain.pass(&header, size);
+            self.records = self.records.end..self.records.end.saturating_add(header.count.max(0).into());
             if self.is_done() == (self.chain.pos == self.window.end()) {
                 return Ok(header);
             }

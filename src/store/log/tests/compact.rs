@@ -160,7 +160,9 @@ impl Compacted {
     fn pass(&self, limits: PassLimits) -> Result<Option<Pass>, StoreError> {
         let (reader, producers) = (self.rig.log.reader(), self.rig.state.0.last_writes());
         let need = reader.compaction_need(&self.settings, self.stable(), self.now_ms)?;
-        Ok(need.is_due.then(|| Pass::new(reader, self.settings, need.end, self.stable(), producers, limits, self.now_ms)))
+        Ok(need
+            .is_due
+            .then(|| Pass::new(reader, self.settings, need.end, self.stable(), producers, limits, self.now_ms)))
     }
 
     /// Runs passes until none is due, and returns their number.
@@ -182,7 +184,9 @@ impl Compacted {
             seen.offset >= end
                 || seen.key.is_none()
                 || !all.iter().any(replaces)
-                    && (seen.value.is_some() || now_ms < *horizon_ms.get_or_insert(now_ms + RETENTION_MS) || seen.offset == last)
+                    && (seen.value.is_some()
+                        || now_ms < *horizon_ms.get_or_insert(now_ms + RETENTION_MS)
+                        || seen.offset == last)
         });
     }
 
@@ -311,7 +315,7 @@ fn act() -> impl Strategy<Value = Act> {
         9 => (0..3_i64, outcome).prop_map(|(producer, outcome)| Act::End(producer, outcome)),
         4 => Just(Act::Roll),
         2 => (0..2 * RETENTION_MS).prop_map(Act::Wait),
-        3 => prop::sample::select(vec![64, 200, 1 << 16]).prop_map(Act::Compact),
+        3 => prop::sample::select(vec![16, 64, 200, 1 << 16]).prop_map(Act::Compact),
         1 => any::<bool>().prop_map(Act::Restart),
     ]
 }

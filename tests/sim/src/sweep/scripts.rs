@@ -167,6 +167,7 @@ fn clean(client: &mut Client) -> bool {
         min_lag_ms: 0,
         max_lag_ms: None,
         delete_retention_ms: 0,
+        follow_up_ms: 0,
         segment_bytes: 2_000,
         segment_ms: i64::MAX,
         merge_span_ms: None,

@@ -130,7 +130,8 @@ impl Client {
         self.try_receive_frame().expect("a whole answer")
     }
 
-    fn try_receive_frame(&mut self) -> io::Result<Bytes> {
+    /// Like `receive_frame`, but returns I/O errors.
+    pub fn try_receive_frame(&mut self) -> io::Result<Bytes> {
         let mut length = [0; 4];
         self.stream.read_exact(&mut length)?;
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).unwrap()];
@@ -143,6 +144,14 @@ impl Client {
         match self.stream.write_all(bytes) {
             Err(error) if !is_end(error.kind()) => panic!("cannot send: {error}"),
             Ok(()) | Err(_) => {}
+        }
+    }
+
+    /// Sends as many of the bytes as the peer takes within `time`, and then reads nothing for as long.
+    pub fn send_and_ignore(&mut self, bytes: &[u8], time: Duration) {
+        self.stream.socket.set_write_timeout(Some(time)).unwrap();
+        if self.stream.write_all(bytes).is_ok() {
+            std::thread::sleep(time);
         }
     }
 

@@ -348,6 +348,24 @@ STORAGE = [
         unit="ops",
         width=6,
     ),
+    series(
+        "Compaction delay",
+        "How long compaction has been working on the partitions that were due at its last check.",
+        [("sum by (instance) (oncelog_compaction_delay_seconds{@})", "{{instance}}")],
+        unit="s",
+        width=12,
+    ),
+    series(
+        "Memory for state",
+        "Estimated memory of what clients have made the broker keep. One kind may take two thirds of the limit, and more "
+        "of it is then refused.",
+        [
+            ("sum by (instance, kind) (oncelog_state_bytes{@})", "{{instance}} {{kind}}"),
+            ("sum by (instance) (oncelog_state_limit_bytes{@})", "{{instance}} limit"),
+        ],
+        unit="bytes",
+        width=12,
+    ),
     stat(
         "Failed compactions",
         "Partitions whose last compaction failed, for example on a full disk or a damaged segment. They are served as "

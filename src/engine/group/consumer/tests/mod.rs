@@ -81,6 +81,7 @@ fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
         pattern: None,
         assignor: None,
         owned: None,
+        viewer: member.into(),
         matched: None,
     }
 }
@@ -195,7 +196,7 @@ impl Bench {
     }
 
     fn delete(&mut self, name: &str) {
-        self.state.delete_topic(&self.state.deletable(name).unwrap());
+        self.state.delete_topics(&[self.state.deletable(name).unwrap()]);
         self.store(GroupEffects::default());
     }
 

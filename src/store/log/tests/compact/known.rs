@@ -91,9 +91,22 @@ fn many_small_passes_equal_one_large_pass() {
     let (mut small, mut large) = (Compacted::after(&history(12)), Compacted::after(&history(12)));
     small.rig.checkpoint();
     large.rig.checkpoint();
-    assert!(small.compact(PassLimits { map_bytes: 64, ..LIMITS }).unwrap() > 10);
+    assert!(small.compact(PassLimits { map_bytes: 16, ..LIMITS }).unwrap() > 10);
     assert_eq!(large.compact(LIMITS).unwrap(), 2, "the second gives the delete horizons");
     assert_eq!(small.consume(0, usize::MAX), large.consume(0, usize::MAX));
+}
+
+#[test]
+fn one_pass_covers_many_more_keys_than_its_map_holds() {
+    for (keys, codec, map_bytes) in [(250_u8, 0, 512), (100, 4, 256), (30, 1, 64)] {
+        let write = |first: u8| Act::Write(None, codec, (first..first + 10).map(|key| (key, true)).collect());
+        let round = || (1..=keys).step_by(10).map(write).chain([Act::Roll]);
+        let mut log = Compacted::after(&round().chain(round()).chain(round()).collect::<Vec<_>>());
+        log.rig.checkpoint();
+        assert_eq!(log.compact(PassLimits { map_bytes, ..LIMITS }).unwrap(), 1, "{keys} keys");
+        let offsets = log.consume(0, usize::MAX).into_iter().map(|record| record.offset);
+        assert!(offsets.eq(2 * i64::from(keys)..3 * i64::from(keys)), "{keys} keys");
+    }
 }
 
 #[test]

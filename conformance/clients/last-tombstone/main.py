@@ -1,0 +1,71 @@
+"""Each framework must restore its table from a quiet changelog whose last record is an expired tombstone."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from importlib.metadata import version
+from pathlib import Path
+
+from frameworks.broker import Broker, Record
+from frameworks.process import Process
+from frameworks.scenarios import CACHE, WAIT_S, WORK, play, same, until
+
+HERE = Path(__file__).parent
+SHORTEST = {"delete.retention.ms": "0", "max.compaction.lag.ms": "1", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
+
+broker = Broker()
+
+
+def changelog(name: str) -> str:
+    (topic,) = (one for one in broker.admin.list_topics(timeout=WAIT_S).topics if name in one and "changelog" in one)
+    return topic
+
+
+def restores(name: str) -> str:
+    state = WORK / name
+    application = Process(name, [sys.executable, HERE / f"{name}_table.py", broker.address, state])
+
+    def ask(do: str, key: str, value: int = 0) -> object:
+        answered = len(broker.read(f"{name}-values"))
+        command = json.dumps({"do": do, "key": key, "value": value}).encode()
+        broker.write(f"{name}-commands", [Record(0, key.encode(), command)])
+        return json.loads(broker.read_at_least(f"{name}-values", answered + 1, [application])[-1].value)["value"]
+
+    broker.create(f"{name}-commands", 1)
+    broker.create(f"{name}-values", 1)
+    application.start()
+    commands = [("set", "a", 1), ("set", "b", 2), ("set", "c", 3), ("delete", "c"), ("set", "a", 4), ("delete", "b")]
+    for command in commands:
+        ask(*command)
+    topic = changelog(name)
+    broker.read_at_least(topic, len(commands))
+    application.stop()
+    shutil.rmtree(state, ignore_errors=True)
+    broker.configure(topic, SHORTEST)
+    # Both tombstones expire in the same pass, and only the last one stays.
+    until(f"{topic} is compacted", lambda: len(broker.read(topic)) <= 2)
+    same("the changelog", [(4, True), (5, False)], [(one.offset, bool(one.value)) for one in broker.read(topic)])
+    application.start()
+    same("the restored table", [4, None, None], [ask("get", key) for key in "abc"])
+    application.stop()
+    return "6 records compacted to 2"
+
+
+def quix() -> str:
+    broker.start()
+    return restores("quix")
+
+
+def kafka_go() -> str:
+    offsets = subprocess.check_output([CACHE / "reader", broker.address, changelog("quix")], text=True).split()
+    same("the delivered offsets", ["4", "5"], offsets)
+    return "2 records, each once"
+
+
+KAFKA_GO = re.search(r"kafka-go v(\S+)", (HERE / "reader" / "go.mod").read_text())[1]
+play(
+    f"quixstreams {version('quixstreams')} faust-streaming {version('faust-streaming')} kafka-go {KAFKA_GO}",
+    {"quix": quix, "kafka-go": kafka_go, "faust": lambda: restores("faust")},
+)

@@ -1,0 +1,51 @@
+//! The memory of large responses without records, from when they are built until they are sent.
+
+use crate::runtime::log_reads::{Reads, Reserved};
+
+/// A kind of request with a pool of its own, so that a client that does not read delays no other kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lane {
+    /// Lists and descriptions, whose size follows from the broker's state.
+    Reports,
+    /// Metadata and OffsetFetch, which clients need in order to work.
+    Lookups,
+    Others,
+}
+
+pub struct ResponseMemory {
+    reports: Reads,
+    lookups: Reads,
+    others: Reads,
+    pool_bytes: usize,
+}
+
+impl ResponseMemory {
+    pub fn of(answer_bytes: usize) -> Self {
+        let pool_bytes = answer_bytes / 2;
+        let pool = || Reads::of(pool_bytes);
+        Self { reports: pool(), lookups: pool(), others: pool(), pool_bytes }
+    }
+
+    /// Reserves `bytes`, but only a little more than half of the pool. A lane thus has one response of any size at a
+    /// time, and a few slow readers of smaller ones do not hold it up.
+    pub async fn reserve(&self, lane: Lane, bytes: usize) -> Reserved {
+        self.pool(lane).reserve_exact(bytes.min((self.pool_bytes / 2).saturating_add(1))).await
+    }
+
+    /// How many requests wait for memory in the lane.
+    pub fn waiting(&self, lane: Lane) -> usize {
+        self.pool(lane).waiting()
+    }
+
+    pub fn has_waiters(&self) -> bool {
+        [Lane::Reports, Lane::Lookups, Lane::Others].into_iter().any(|lane| self.waiting(lane) > 0)
+    }
+
+    fn pool(&self, lane: Lane) -> &Reads {
+        match lane {
+            Lane::Reports => &self.reports,
+            Lane::Lookups => &self.lookups,
+            Lane::Others => &self.others,
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Finds the superseded records of a log whose keys do not fit in memory, in one read of the log.
+//!
+//! The records are numbered from the start of the log. A map keeps each key's latest number, and becomes a sorted run on
+//! disk whenever it is full. Merging the runs then brings the numbers of each key together.
+
+use std::collections::BTreeMap;
+
+use super::pass::PassLimits;
+use super::runs::{KeyEntry, Runs};
+use super::source::Batches;
+use crate::engine::Offset;
+use crate::engine::batch::Header;
+use crate::engine::batch::thin::{KeyId, each_record};
+use crate::engine::compaction::{KeyMap, SieveError, Superseded};
+use crate::store::StoreError;
+
+pub(super) struct Overflow {
+    map: KeyMap,
+    runs: Runs,
+    /// The entry that was merged last.
+    previous: Option<KeyEntry>,
+    /// How many records are numbered.
+    records: i64,
+    pub(super) superseded: Superseded,
+    /// The number of each segment's first record, by its base offset.
+    pub(super) firsts: BTreeMap<Offset, i64>,
+}
+
+impl Overflow {
+    /// A quarter of the memory goes to the bits, which is two records for each byte of the whole.
+    pub(super) fn new(runs: Runs, limits: &PassLimits) -> Self {
+        let bit_bytes = limits.map_bytes / 4;
+        let map = KeyMap::new(limits.map_bytes.saturating_sub(bit_bytes), limits.seed);
+        Self { map, runs, previous: None, records: 0, superseded: Superseded::new(bit_bytes), firsts: BTreeMap::new() }
+    }
+
+    /// Numbers the records of the current batch, and takes in their keys if it `counts`. Returns false, and takes in
+    /// nothing, if no bits are left for them.
+    pub(super) fn add(&mut self, batches: &mut Batches, header: &Header, counts: bool) -> Result<bool, StoreError> {
+        let first = *self.firsts.entry(batches.chain.segment.base).or_insert(self.records);
+        let end = first.saturating_add(batches.records.end);
+        if !self.superseded.holds(end) {
+            return Ok(false);
+        }
+        let (mut numbers, mut result) = (first.saturating_add(batches.records.start)..end, Ok(()));
+        self.records = end;
+        if counts {
+            let read = each_record(batches.bytes()?, header, |record| {
+                if let (Some(number), Some(key), Ok(())) = (numbers.next(), &record.key, &result) {
+                    result = self.insert(key, number);
+                }
+            });
+            read.map_err(|error| batches.chain.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
+        }
+        result.map(|()| true)
+    }
+
+    fn insert(&mut self, key: &KeyId, record: i64) -> Result<(), StoreError> {
+        if let Some(earlier) = self.map.get(key) {
+            self.superseded.insert(earlier);
+        }
+        // An empty map holds any key.
+        while !self.map.insert(key, record) {
+            self.runs.add(&mut self.map)?;
+        }
+        Ok(())
+    }
+
+    /// Makes the last run. No batch may be added afterwards.
+    pub(super) fn close(&mut self) -> Result<(), StoreError> {
+        self.runs.add(&mut self.map)
+    }
+
+    /// Merges entries until a block has been read. Returns its size, or `None` when all are merged.
+    pub(super) fn merge(&mut self) -> Result<Option<u64>, StoreError> {
+        let before = self.runs.read_bytes;
+        while self.runs.read_bytes == before {
+            let Some(entry) = self.runs.pop()? else { return Ok(None) };
+            if let Some((_, earlier)) = self.previous.take().filter(|(key, _)| *key == entry.0) {
+                self.superseded.insert(earlier);
+            }
+            self.previous = Some(entry);
+        }
+        Ok(Some(self.runs.read_bytes.saturating_sub(before)))
+    }
+}

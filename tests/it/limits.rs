@@ -1,0 +1,211 @@
+//! The limits in bytes. `conformance/limits` tries them all in a real memory limit.
+
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, DeleteTopicsRequest, DescribeConfigsRequest, ShareGroupDescribeRequest,
+    ShareGroupHeartbeatRequest,
+};
+
+use crate::process::child::{Server, eventually};
+use crate::process::serve_among;
+use crate::raw::batch::{Batch, Pid};
+use crate::raw::data::{Isolation, fetch_request};
+use crate::raw::txn::Member;
+use crate::raw::{Client, text};
+
+const POLICY_VIOLATION: i16 = 44;
+
+fn with_one_mib(budget: &str) -> Server {
+    serve_among(&[&format!("memory.{budget}=1048576"), "groups.initial_rebalance_delay_ms=0"], &[])
+}
+
+fn long(number: usize, bytes: usize) -> String {
+    format!("{number}{}", "x".repeat(bytes))
+}
+
+fn consumer_joins(client: &mut Client, group: &str, member: &str, topics: Vec<String>) -> (i16, i32) {
+    let request =
+        ConsumerGroupHeartbeatRequest::default().with_group_id(text(group).into()).with_member_id(text(member));
+    let names = Some(topics.iter().map(|name| text(name).into()).collect());
+    let request = request.with_rebalance_timeout_ms(1).with_topic_partitions(Some(Vec::new()));
+    let response = client.call(1, &request.with_subscribed_topic_names(names));
+    (response.error_code, response.member_epoch)
+}
+
+fn share_joins(client: &mut Client, member: &str, topics: Vec<String>) -> i16 {
+    let request = ShareGroupHeartbeatRequest::default().with_group_id(text("s").into()).with_member_id(text(member));
+    client
+        .call(1, &request.with_subscribed_topic_names(Some(topics.iter().map(|name| text(name).into()).collect())))
+        .error_code
+}
+
+#[test]
+fn each_kind_of_state_is_refused_at_its_limit_and_leaves_room_for_transactions() {
+    type Grow = fn(&mut Client, usize) -> i16;
+    let cases: [(&str, bool, Grow); 6] = [
+        ("topics", true, |client, number| client.create_topic(&long(number, 1), 10)),
+        ("topics", true, |client, number| {
+            client.create_topic_with(&long(number, 1), 1, &[("retention.ms", &"0".repeat(30_000))])
+        }),
+        ("transactional_ids", true, |client, number| client.init_producer(Some(&long(number, 20_000)), 1_000).0),
+        ("groups", true, |client, number| client.offset_commit(&long(number, 20_000), &Member::default(), "t", 0, 1)),
+        ("groups", true, |client, number| {
+            consumer_joins(client, "g", &long(number, 1), (0..200).map(|topic| long(topic, 200)).collect()).0
+        }),
+        ("groups", false, |client, number| {
+            share_joins(client, &long(number, 1), (0..200).map(|topic| long(topic, 200)).collect())
+        }),
+    ];
+    for (case, (kind, is_stored, grow)) in cases.into_iter().enumerate() {
+        let mut server = with_one_mib("state_bytes");
+        let mut client = server.connect();
+        assert_eq!(client.create_topic("t", 1), 0);
+        client.owner("id");
+        let refused = (0..40).map(|number| (number, grow(&mut client, number))).find(|(_, code)| *code != 0);
+        assert!(matches!(refused, Some((4.., POLICY_VIOLATION))), "case {case}: {refused:?}");
+        eventually("the log line", || server.log().contains("memory.state_bytes").then_some(()));
+        let used = |server: &Server| {
+            eventually("a gauge", || server.metrics()?.remove(&format!("oncelog_state_bytes{{kind=\"{kind}\"}}")))
+        };
+        let before = used(&server);
+        assert!((400_000.0..=700_000.0).contains(&before), "case {case}: {before}");
+        server.kill();
+        server.start_again();
+        let mut client = server.connect();
+        let producer = client.owner("id");
+        assert_eq!(client.add_partitions("id", producer, &[("t", 0)]), [0]);
+        client.end_txn_surely("id", producer, true);
+        assert_eq!(used(&server), if is_stored { before } else { 0.0 }, "case {case} after a restart");
+    }
+}
+
+#[test]
+fn the_producers_of_all_partitions_share_a_limit() {
+    let server = with_one_mib("state_bytes");
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("t", 4), 0);
+    let mut write = |number: i32| {
+        let batch = Batch::idempotent(Pid { id: number.into(), epoch: 0 }, 0, 1);
+        client.produce("t", number % 4, None, &batch).code
+    };
+    assert_eq!(
+        (0..2_000).map(|number| (number, write(number))).find(|(_, code)| *code != 0),
+        Some((1_024, POLICY_VIOLATION))
+    );
+}
+
+#[test]
+fn declarations_and_new_members_pass_when_stored_topics_exceed_the_limit() {
+    let server = serve_among(&["memory.state_bytes=1048576", "create_topics=t:300"], &[]);
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("more", 1), POLICY_VIOLATION);
+    assert_eq!(consumer_joins(&mut client, "g", "m", vec!["t".to_owned()]).0, 0);
+    assert_eq!(share_joins(&mut client, "m", vec!["t".to_owned()]), 0);
+    assert_eq!(client.offset_commit("other", &Member::default(), "t", 299, 1), 0);
+}
+
+#[test]
+fn a_new_topic_cannot_make_waiting_groups_outgrow_the_memory() {
+    let server = with_one_mib("state_bytes");
+    let mut client = server.connect();
+    let join = |client: &mut Client, group| consumer_joins(client, &long(group, 1), "m", vec!["t".to_owned()]).0;
+    (0..60).for_each(|group| assert_eq!(join(&mut client, group), 0));
+    assert_eq!(client.create_topic("t", 100), 0);
+    let codes: Vec<i16> = (0..60).map(|group| join(&mut client, group)).collect();
+    assert_eq!((codes[0], codes[59]), (0, POLICY_VIOLATION));
+    assert_eq!(client.delete_topic("t"), 0);
+    assert_eq!(join(&mut client, 59), 0);
+}
+
+#[test]
+fn a_response_that_is_a_product_ends_at_the_limit() {
+    let server = with_one_mib("answer_bytes");
+    let (mut client, value) = (server.connect(), "0".repeat(30_000));
+    let resources = (0..50).map(|number| {
+        assert_eq!(client.create_topic_with(&long(number, 1), 1, &[("retention.ms", &value)]), 0);
+        DescribeConfigsResource::default().with_resource_type(2).with_resource_name(text(&long(number, 1)))
+    });
+    let request = DescribeConfigsRequest::default().with_resources(resources.collect());
+    for version in [1, 4] {
+        let mut codes: Vec<i16> = client.call(version, &request).results.iter().map(|one| one.error_code).collect();
+        assert_eq!(codes.len(), 50);
+        codes.dedup();
+        assert_eq!(codes, [0, POLICY_VIOLATION]);
+    }
+    assert_eq!(client.create_topic("wide", 2_000), 0);
+    let describe = ShareGroupDescribeRequest::default().with_group_ids(vec![text("s").into()]);
+    for (members, expected) in [(0..10, 0), (10..70, POLICY_VIOLATION)] {
+        members.for_each(|member| assert_eq!(share_joins(&mut client, &long(member, 1), vec!["wide".to_owned()]), 0));
+        assert_eq!(client.call(1, &describe).groups[0].error_code, expected);
+    }
+}
+
+#[test]
+fn a_request_that_would_outgrow_the_memory_closes_its_connection() {
+    let server = with_one_mib("decoding_bytes");
+    for (count, bytes, fits) in [(3_000, 1, true), (3_400, 1, false), (40, 30_000, true), (50, 30_000, false)] {
+        let request = DeleteTopicsRequest::default()
+            .with_topic_names((0..count).map(|number| text(&long(number, bytes)).into()).collect());
+        let results = server.connect().try_call(5, &request).map(|response| response.responses.len());
+        assert_eq!(results.ok(), fits.then_some(count), "{count} names of {bytes} bytes");
+    }
+    eventually("the log line", || server.log().contains("memory.decoding_bytes").then_some(()));
+}
+
+/// The last request needs the whole budget, so it would wait for as long as any other kept a part.
+#[test]
+fn requests_that_wait_hold_no_budget() {
+    let server = with_one_mib("decoding_bytes");
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("t", 200), 0);
+    client.join("g", "other", b"");
+    let mut poll = fetch_request("t", 0, 0, Isolation::ReadCommitted).with_max_wait_ms(3_600_000).with_min_bytes(1);
+    poll.topics[0].partitions =
+        (0..200).map(|index| poll.topics[0].partitions[0].clone().with_partition(index)).collect();
+    let mut join = Client::join_request("g", &Member::default()).with_protocol_type(text("other"));
+    join = join.with_rebalance_timeout_ms(600_000);
+    join.protocols[0].metadata = vec![0; 300_000].into();
+    let mut waiting = Vec::new();
+    for number in 0..40 {
+        let mut other = server.connect();
+        if number % 4 == 0 {
+            other.send(3, &join)
+        } else {
+            other.send(12, &poll)
+        };
+        waiting.push(other);
+        let names: Vec<String> = (0..900).map(|number| long(number, 1)).collect();
+        assert_eq!(client.describe_groups(5, &names.iter().map(String::as_str).collect::<Vec<_>>()).groups.len(), 900);
+    }
+    assert_eq!(client.describe_groups(5, &["g"]).groups[0].members.len(), 11, "the joins are waiting");
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+}
+
+#[test]
+fn deletions_that_take_several_turns_answer_every_entry_in_order() {
+    let server = serve_among(&[], &[]);
+    let mut client = server.connect();
+    let names = ["a", "missing", "b", "c"];
+    ["a", "b", "c"].into_iter().for_each(|name| assert_eq!(client.create_topic(name, 600), 0));
+    let request = DeleteTopicsRequest::default().with_topic_names(names.map(|name| text(name).into()).into());
+    let mut results: Vec<_> = client
+        .call(5, &request)
+        .responses
+        .into_iter()
+        .map(|one| (one.name.unwrap().to_string(), one.error_code))
+        .collect();
+    results.sort();
+    assert_eq!(results, [("a", 0), ("b", 0), ("c", 0), ("missing", 3)].map(|(name, code)| (name.to_owned(), code)));
+    assert_eq!(client.create_topic("t", 1), 0);
+    let groups: Vec<String> = (0..600).map(|number| long(number, 1)).collect();
+    groups
+        .iter()
+        .step_by(50)
+        .for_each(|group| assert_eq!(client.offset_commit(group, &Member::default(), "t", 0, 1), 0));
+    let expected: Vec<_> = groups
+        .iter()
+        .enumerate()
+        .map(|(number, group)| (group.clone(), if number % 50 == 0 { 0 } else { 69 }))
+        .collect();
+    assert_eq!(client.delete_groups(2, &groups.iter().map(String::as_str).collect::<Vec<_>>()), expected);
+}
