@@ -10,10 +10,11 @@ use crate::figures::{heading, peak_kib, resident_kib};
 
 const RUNS: usize = 3;
 
-const SETTINGS: [&str; 6] = [
+const SETTINGS: [&str; 7] = [
     "acl.enabled=true",
     "acl.super_users=User:ANONYMOUS",
     "groups.consumer_session_timeout_ms=600000",
+    "groups.initial_rebalance_delay_ms=0",
     "topics.compaction_check_interval_ms=50",
     // The smallest map, so that both numbers of keys exceed it.
     "memory.compaction_bytes=1048576",
@@ -22,11 +23,12 @@ const SETTINGS: [&str; 6] = [
 ];
 
 /// Each kind with its usual size. The work returns the part whose CPU time counts, after preparing for it.
-const KINDS: [(&str, usize, Work); 10] = [
+const KINDS: [(&str, usize, Work); 11] = [
     ("topics", 1_000, logs::topics),
     ("partitions", 300, logs::partitions),
     ("groups", 1_000, groups::groups),
     ("members", 100, groups::members),
+    ("classic members", 100, groups::classic_members),
     ("patterns", 100, groups::patterns),
     ("offsets", 10_000, groups::offsets),
     ("ACLs", 5_000, logs::acls),

@@ -29,6 +29,14 @@ impl<K, V> Default for SharedMap<K, V> {
     }
 }
 
+impl<K: Ord + Clone, V: Clone> FromIterator<(K, V)> for SharedMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+        let mut map = Self::default();
+        entries.into_iter().for_each(|(key, value)| map.insert(key, value));
+        map
+    }
+}
+
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Returns the index of the only chunk that can hold `key`: the last one that does not start after it.
     fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
@@ -86,6 +94,13 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
                 self.chunks.remove(index);
             }
         }
+    }
+
+    /// Like [`Self::remove`], and returns the value.
+    pub(super) fn take(&mut self, key: &K) -> Option<V> {
+        let value = self.get(key).cloned()?;
+        self.remove(key);
+        Some(value)
     }
 
     pub(super) fn len(&self) -> usize {

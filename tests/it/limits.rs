@@ -123,7 +123,8 @@ fn a_response_that_is_a_product_ends_at_the_limit() {
     let (mut client, value) = (server.connect(), "0".repeat(30_000));
     let resources = (0..50).map(|number| {
         assert_eq!(client.create_topic_with(&long(number, 1), 1, &[("retention.ms", &value)]), 0);
-        DescribeConfigsResource::default().with_resource_type(2).with_resource_name(text(&long(number, 1)))
+        let resource = DescribeConfigsResource::default().with_resource_type(2).with_configuration_keys(None);
+        resource.with_resource_name(text(&long(number, 1)))
     });
     let request = DescribeConfigsRequest::default().with_resources(resources.collect());
     for version in [1, 4] {
@@ -182,7 +183,7 @@ fn requests_that_wait_hold_no_budget() {
 }
 
 #[test]
-fn deletions_that_take_several_turns_answer_every_entry_in_order() {
+fn deletions_that_take_several_turns_answer_every_entry() {
     let server = serve_among(&[], &[]);
     let mut client = server.connect();
     let names = ["a", "missing", "b", "c"];
@@ -202,10 +203,11 @@ fn deletions_that_take_several_turns_answer_every_entry_in_order() {
         .iter()
         .step_by(50)
         .for_each(|group| assert_eq!(client.offset_commit(group, &Member::default(), "t", 0, 1), 0));
-    let expected: Vec<_> = groups
+    let mut expected: Vec<_> = groups
         .iter()
         .enumerate()
         .map(|(number, group)| (group.clone(), if number % 50 == 0 { 0 } else { 69 }))
         .collect();
+    expected.sort();
     assert_eq!(client.delete_groups(2, &groups.iter().map(String::as_str).collect::<Vec<_>>()), expected);
 }

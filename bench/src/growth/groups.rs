@@ -105,6 +105,35 @@ pub(super) fn members(server: &Server, count: usize) -> Measured<'_> {
     })
 }
 
+/// A classic group, whose members have a connection each, rebalances ten times.
+pub(super) fn classic_members(server: &Server, count: usize) -> Measured<'_> {
+    let protocol = join_group_request::JoinGroupRequestProtocol::default().with_name(text("p"));
+    let join = JoinGroupRequest::default().with_group_id(text("g").into()).with_protocol_type(text("other"));
+    let join = join.with_session_timeout_ms(600_000).with_rebalance_timeout_ms(600_000);
+    let join = join.with_protocols(vec![protocol]);
+    let with_id = |_| {
+        let mut client = server.connect();
+        let id = client.call(5, &join).member_id;
+        (client, join.clone().with_member_id(id))
+    };
+    let mut members: Vec<_> = (0..count).map(with_id).collect();
+    Box::new(move || {
+        for round in 0..10 {
+            members.iter_mut().for_each(|(_, join)| join.protocols[0].metadata = vec![round].into());
+            let sent: Vec<_> = members.iter_mut().map(|(client, join)| client.send(5, join)).collect();
+            let sync = |((client, _), sent): (&mut (Client, _), _)| {
+                let joined = client.receive::<JoinGroupRequest>(sent);
+                let sync = SyncGroupRequest::default().with_group_id(text("g").into());
+                client.send(3, &sync.with_member_id(joined.member_id).with_generation_id(joined.generation_id))
+            };
+            let sent: Vec<_> = members.iter_mut().zip(sent).map(sync).collect();
+            let synced =
+                members.iter_mut().zip(sent).map(|((client, _), sent)| client.receive::<SyncGroupRequest>(sent));
+            all_right(synced.map(|synced| synced.error_code));
+        }
+    })
+}
+
 /// As many members as there are topics subscribe to all by a pattern. Ten topics are then created, one at a time.
 pub(super) fn patterns(server: &Server, count: usize) -> Measured<'_> {
     let (mut client, names) = (server.connect(), names(count));

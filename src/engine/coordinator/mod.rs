@@ -8,6 +8,7 @@ pub mod admin_markers;
 pub mod clients;
 mod consumer_groups;
 pub mod describe;
+mod expiry;
 mod group_configs;
 pub mod groups;
 pub mod memory;
@@ -69,6 +70,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Views for operators | [`describe`] |
 /// | Which client uses an id | [`clients`] |
 /// | The memory that the state takes | [`memory`] |
+/// | Expiry of ids and offsets | `expiry` |
 /// | Startup | [`recover`] |
 /// | Commit and discard, limits, timers | this file |
 #[derive(Debug, Default)]
@@ -94,6 +96,7 @@ pub struct CoordinatorState {
     /// The sum of [`Window::fragments`] for each group, and under `None` for all.
     fragments: Layered<Option<GroupId>, usize>,
     wakeups: Wakeups,
+    sweep: expiry::Sweep,
     share_sessions: Layered<SessionKey, ShareSession>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::CoordinatorState;
+use super::expiry::{Sweep, VISITS_PER_TURN};
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
 use crate::engine::group::share::Window;
@@ -190,9 +191,14 @@ impl CoordinatorState {
             (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms })
         };
         let from = from.cloned().unwrap_or_else(first);
-        let committed = self.offsets.range(from.clone(), |_| true).take(limit).map(visible);
-        let starts =
-            self.windows.range(from, |_| true).take(limit).map(|(key, window)| (key.clone(), start_of(window)));
+        let committed =
+            self.offsets.range(from.clone(), |_| true).filter(|(key, _)| self.has_part(key.1)).take(limit).map(visible);
+        let starts = self
+            .windows
+            .range(from, |_| true)
+            .filter(|(key, _)| self.has_part(key.1))
+            .take(limit)
+            .map(|(key, window)| (key.clone(), start_of(window)));
         let mut all: Vec<_> = committed.chain(starts).collect();
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         all.truncate(limit);
@@ -229,6 +235,7 @@ impl CoordinatorState {
                 reads: GroupTopics::of(group),
                 offsets: offsets
                     .chain(self.windows_of(id).map(|(part, window)| (part, start_of(window))))
+                    .filter(|(part, _)| self.has_part(*part))
                     .collect_btree(),
                 pending: pending.remove(id).unwrap_or_default(),
             })
@@ -292,9 +299,19 @@ impl CoordinatorState {
     }
 
     /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
-    pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
-        let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
-        for id in ids {
+    pub(in crate::engine) fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
+        let from = if let Sweep::Groups(from) = std::mem::take(&mut self.sweep) { from } else { "".into() };
+        let ids = self.groups.range(from, |_| true).take(VISITS_PER_TURN.saturating_add(1)).map(|(id, _)| id.clone());
+        let mut visits = 0;
+        for id in ids.collect::<Vec<_>>() {
+            if visits >= VISITS_PER_TURN {
+                self.sweep = Sweep::Groups(id);
+                return;
+            }
+            visits = visits
+                .saturating_add(self.stored_offsets(&id).count())
+                .saturating_add(self.windows_of(&id).count())
+                .saturating_add(1);
             self.remove_offsets(self.expired_offsets(&id, retention_ms, now));
             self.expire_windows(&id, retention_ms, now);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();

@@ -69,7 +69,10 @@ impl CoordinatorState {
     /// Handles DescribeShareGroupOffsets. An unknown group has no offsets.
     pub fn share_progress(&self, id: &GroupId) -> Vec<(PartitionId, ShareProgress)> {
         let progress = |window: &Window| ShareProgress { start: window.start(), done: window.done() };
-        self.windows_of(id).map(|(part, window)| (part, progress(window))).collect()
+        self.windows_of(id)
+            .filter(|(part, _)| self.has_part(*part))
+            .map(|(part, window)| (part, progress(window)))
+            .collect()
     }
 
     /// Handles AlterShareGroupOffsets, which creates the group if necessary and forgets the records in flight (G-708).
@@ -131,7 +134,7 @@ impl CoordinatorState {
 
     /// A partition that was deleted since the request looked it up gets no window.
     pub(super) fn store_window(&mut self, key: OffsetKey, mut window: Window, now: Now) {
-        if self.parts.get(&key.1).is_some() {
+        if self.has_part(key.1) {
             self.rows.put(RowKey::Window(key.0.clone(), key.1), Some(RowValue::Window(window.store(now))));
             self.put_window(key, Some(window));
         }
@@ -144,21 +147,24 @@ impl CoordinatorState {
         }
     }
 
-    /// Removes the windows of a group that has had no members and no progress for the retention of offsets (G-708).
+    /// Removes the windows of a group that has had no members and no progress for the retention of offsets (G-708),
+    /// and those of deleted partitions.
     pub(super) fn expire_windows(&mut self, id: &GroupId, retention_ms: i64, now: Now) {
-        let Some(empty_since_ms) = self.share_group(id).ok().and_then(ShareGroup::empty_since_ms) else { return };
-        let is_old = |wall_ms: i64| now.wall_ms >= wall_ms.max(empty_since_ms).saturating_add(retention_ms);
-        let old = self.windows_of(id).filter(|(_, window)| is_old(window.stored_wall_ms()));
+        let empty_since_ms = self.share_group(id).ok().and_then(ShareGroup::empty_since_ms);
+        let is_old = |wall_ms: i64| {
+            empty_since_ms.is_some_and(|since_ms| now.wall_ms >= wall_ms.max(since_ms).saturating_add(retention_ms))
+        };
+        let old = self.windows_of(id).filter(|(part, window)| is_old(window.stored_wall_ms()) || !self.has_part(*part));
         for part in old.map(|(part, _)| part).collect::<Vec<_>>() {
             self.remove_window((id.clone(), part));
         }
     }
 
-    /// Restores the share groups. It deletes the windows whose partition an earlier release has deleted, or whose id it
+    /// Restores the share groups. It deletes the windows whose partition is deleted, or whose id it
     /// has given to another group. Partitions and the other groups must be loaded.
     pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>, now: Now) {
         for ((id, part), row) in rows {
-            if self.parts.get(&part).is_none() || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
+            if !self.has_part(part) || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
                 self.rows.put(RowKey::Window(id, part), None);
                 continue;
             }

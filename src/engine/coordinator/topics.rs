@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::expiry::VISITS_PER_TURN;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
 use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
@@ -56,15 +57,18 @@ impl CoordinatorState {
 
     /// Deletes topics with their partitions and their committed and staged offsets (T-824, O-645). Open transactions
     /// still list the partitions. A deleted partition counts as sealed and needs no marker.
+    ///
+    /// Committed offsets and windows beyond what fits in a turn are left to a sweep. Nobody sees them meanwhile, because
+    /// a partition's id is never used again.
     pub fn delete_topics(&mut self, topics: &[Arc<Topic>]) {
         let gone: BTreeSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect_btree();
         let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
         let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
-        let mut keys: Vec<OffsetKey> = gone
-            .iter()
-            .flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)))
-            .chain(unindexed.cloned())
-            .collect();
+        let mut indexed = gone.iter().flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)));
+        let mut keys: Vec<OffsetKey> = indexed.by_ref().take(VISITS_PER_TURN).chain(unindexed.cloned()).collect();
+        if { indexed }.next().is_some() {
+            self.sweep_groups();
+        }
         keys.iter().for_each(|key| self.remove_window(key.clone()));
         keys.retain(|key| self.offsets.get(key).is_some() || self.is_pending(key));
         self.remove_offsets(keys);
@@ -75,9 +79,8 @@ impl CoordinatorState {
         }
     }
 
-    /// Counts the rows that deleting the topic would remove, roughly.
-    pub fn rows_of(&self, topic: &Topic) -> usize {
-        topic.parts.iter().map(|part| self.groups_in(*part).count().saturating_add(1)).sum()
+    pub(super) fn has_part(&self, part: PartitionId) -> bool {
+        self.parts.get(&part).is_some()
     }
 
     /// Iterates over the groups with a committed offset or a window in the partition, as of the last commit.

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::expiry::{Sweep, VISITS_PER_TURN};
 use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
@@ -102,14 +103,17 @@ impl CoordinatorState {
     }
 
     /// Removes and returns the ids that have been idle for `expiration_ms` (T-612).
-    pub fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
+    pub(in crate::engine) fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
-        let idle: Vec<(TransactionalId, i64)> = (self.txns.iter())
+        let from = if let Sweep::Ids(from) = &self.sweep { from.clone() } else { "".into() };
+        let mut rest = self.txns.range(from, |_| true);
+        let idle: Vec<(TransactionalId, i64)> = (rest.by_ref().take(VISITS_PER_TURN))
             .filter(|(id, txn)| {
                 txn.ongoing().is_none() && txn.updated_wall_ms <= oldest && self.completing.get(*id).is_none()
             })
             .map(|(id, txn)| (id.clone(), txn.producer.id))
             .collect();
+        self.sweep = { rest }.next().map_or(Sweep::Finished, |(id, _)| Sweep::Ids(id.clone()));
         for (id, producer_id) in &idle {
             self.owners.remove(*producer_id);
             self.txns.remove(id.clone());

@@ -7,6 +7,7 @@ use crate::engine::shared_map::SharedMap;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Deadlines {
     by_id: SharedMap<MemberId, i64>,
+    /// It lacks the deadlines that are paused.
     by_time: SharedMap<(i64, MemberId), ()>,
 }
 
@@ -19,7 +20,15 @@ impl Deadlines {
         self.by_id.len()
     }
 
-    /// Iterates from the earliest deadline to the latest.
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    pub(super) fn contains(&self, id: &MemberId) -> bool {
+        self.by_id.contains_key(id)
+    }
+
+    /// Iterates from the earliest deadline to the latest, without those that are paused.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&MemberId, i64)> {
         self.by_time.keys().map(|(until_ms, id)| (id, *until_ms))
     }
@@ -33,14 +42,26 @@ impl Deadlines {
         self.iter().take_while(move |(_, until_ms)| *until_ms <= now_ms).map(|(id, _)| id)
     }
 
+    /// A deadline that is paused stays so.
     pub(super) fn set(&mut self, id: &MemberId, until_ms: i64) {
-        match self.get(id) {
+        let is_running = match self.get(id) {
             Some(before_ms) if before_ms == until_ms => return,
-            Some(before_ms) => self.by_time.remove(&(before_ms, id.clone())),
+            Some(before_ms) => self.by_time.take(&(before_ms, id.clone())).is_some(),
+            None => true,
+        };
+        if is_running {
+            self.by_time.insert((until_ms, id.clone()), ());
+        }
+        self.by_id.insert(id.clone(), until_ms);
+    }
+
+    /// A paused deadline keeps its time, but is never due.
+    pub(super) fn set_paused(&mut self, id: &MemberId, is_paused: bool) {
+        match self.get(id) {
+            Some(until_ms) if is_paused => self.by_time.remove(&(until_ms, id.clone())),
+            Some(until_ms) => self.by_time.insert((until_ms, id.clone()), ()),
             None => {}
         }
-        self.by_time.insert((until_ms, id.clone()), ());
-        self.by_id.insert(id.clone(), until_ms);
     }
 
     pub(super) fn remove(&mut self, id: &MemberId) {

@@ -1,13 +1,13 @@
 //! JoinGroup: validates the request and adds, updates or replaces a member (G-411 to G-427).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::roster::MemberSet;
 use super::{
-    DepartureReason, Group, GroupConfig, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinWait, Member, Preparing,
-    State,
+    DepartureReason, Group, GroupConfig, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinWait, Member, Parked,
+    Preparing, State,
 };
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
@@ -112,7 +112,7 @@ impl Group {
                 Some(Some(old)) => JoinKind::Replaces(old.clone()),
             });
         }
-        if self.pending.contains_key(&join.member) {
+        if self.pending.contains(&join.member) {
             // Only dynamic members are issued ids, so a static member cannot own this one (G-421 R).
             let known = join.instance.is_none();
             return if known { Ok(JoinKind::New(join.member.clone())) } else { Err(Refusal::UnknownMemberId) };
@@ -130,8 +130,8 @@ impl Group {
             State::Empty { .. } => {}
             State::Preparing(preparing) => {
                 preparing.leader = preparing.leader.take().map(|id| if id == *old { new.clone() } else { id });
-                if preparing.newcomers.remove(old) {
-                    preparing.newcomers.insert(new.clone());
+                if preparing.newcomers.take(old).is_some() {
+                    preparing.newcomers.insert(new.clone(), ());
                     let until = now.mono_ms.saturating_add(NEWCOMER_SESSION_MS);
                     self.sessions.set(new, until);
                 }
@@ -174,8 +174,8 @@ impl GroupStep {
     /// the rebalance would otherwise wait for it (G-407d).
     fn refuse_as_full(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
         self.reply(reply, JoinReply::refused(Refusal::GroupMaxSizeReached, MemberId::from("")));
-        if self.next.pending.contains_key(&join.member) {
-            Arc::make_mut(&mut self.next.pending).remove(&join.member);
+        if self.next.pending.contains(&join.member) {
+            self.next.pending.remove(&join.member);
             self.complete_if_all_joined(now);
         } else if self.next.check_member(&join.member, join.instance.as_ref()).is_ok() {
             self.remove(&join.member, DepartureReason::GroupFull, now);
@@ -185,19 +185,15 @@ impl GroupStep {
 
     fn issue_member_id(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
         let until = now.mono_ms.saturating_add(i64::from(join.session_timeout_ms));
-        let pending = Arc::make_mut(&mut self.next.pending);
-        if pending.len() >= MAX_PENDING {
-            let first = pending.iter().min_by_key(|(_, until)| **until).map(|(id, _)| id.clone());
-            first.and_then(|id| pending.remove(&id));
-        }
-        pending.insert(join.fresh_member.clone(), until);
+        let pending = &mut self.next.pending;
+        let first = pending.iter().next().filter(|_| pending.len() >= MAX_PENDING).map(|(id, _)| id.clone());
+        first.iter().for_each(|id| pending.remove(id));
+        pending.set(&join.fresh_member, until);
         self.reply(reply, JoinReply::refused(Refusal::MemberIdRequired, join.fresh_member.clone()));
     }
 
     fn add(&mut self, id: MemberId, join: &JoinRequest, reply: ReplyTo, config: &GroupConfig, now: Now) {
-        if self.next.pending.contains_key(&id) {
-            Arc::make_mut(&mut self.next.pending).remove(&id);
-        }
+        self.next.pending.remove(&id);
         if self.next.roster.is_empty() {
             self.next.protocol_type = Some(Arc::from(join.protocol_type.as_str()));
         }
@@ -208,13 +204,13 @@ impl GroupStep {
         self.open_initial(config, now);
         self.open_rebalance(now);
         if let State::Preparing(preparing) = &mut self.next.state {
-            preparing.newcomers.insert(id.clone());
+            preparing.newcomers.insert(id.clone(), ());
             if let JoinWait::Initial { grew, .. } = &mut preparing.wait {
                 // The first member starts the initial delay. Only later members extend it.
                 *grew = join_order > 0;
             }
         }
-        self.park_join(&id, reply);
+        self.park(&id, reply);
         self.complete_if_all_joined(now);
     }
 
@@ -227,7 +223,7 @@ impl GroupStep {
         let until_ms = now.mono_ms.saturating_add(delay_ms);
         let rest_ms = self.next.roster.rebalance_timeout_ms().saturating_sub(delay_ms).max(0);
         let wait = JoinWait::Initial { until_ms, delay_ms, rest_ms, grew: false };
-        let (parked, newcomers) = (BTreeMap::new(), BTreeSet::new());
+        let (parked, newcomers) = (Parked::default(), MemberSet::default());
         self.next.state = State::Preparing(Preparing { wait, leader: None, parked, newcomers });
     }
 
@@ -252,18 +248,8 @@ impl GroupStep {
         updated.instance.clone_from(&member.instance);
         self.next.roster.put(updated);
         self.open_rebalance(now);
-        self.park_join(&join.member, reply);
+        self.park(&join.member, reply);
         self.complete_if_all_joined(now);
-    }
-
-    /// Parks a JoinGroup. An earlier one from the same member gets REBALANCE_IN_PROGRESS (G-419 R).
-    fn park_join(&mut self, id: &MemberId, reply: ReplyTo) {
-        let State::Preparing(preparing) = &mut self.next.state else {
-            return;
-        };
-        if let Some(earlier) = preparing.parked.insert(id.clone(), reply) {
-            self.reply(earlier, JoinReply::refused(Refusal::RebalanceInProgress, id.clone()));
-        }
     }
 
     /// Replaces a static member with its restarted process and fences the old member id (G-426).
@@ -286,7 +272,7 @@ impl GroupStep {
             self.store_row();
         } else {
             self.open_rebalance(now);
-            self.park_join(&new, reply);
+            self.park(&new, reply);
             self.complete_if_all_joined(now);
         }
     }

@@ -1,10 +1,9 @@
 //! Heartbeat, LeaveGroup and the timeouts that remove members.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Deadlines, Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
-use crate::engine::{CollectBTree, MemberClaim, MemberId, Now, Refusal, ReplyTo};
+use crate::engine::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
 /// Why a member was removed from its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +78,7 @@ impl Group {
                     removed = true;
                 }
                 Ok(Leaver::Pending(id)) => {
-                    Arc::make_mut(&mut step.next.pending).remove(&id);
+                    step.next.pending.remove(&id);
                 }
                 Err(_) => {}
             }
@@ -100,7 +99,7 @@ impl Group {
             let holder = entry.instance.as_ref().and_then(|instance| self.roster.holder(instance));
             return holder.cloned().map(Leaver::Member).ok_or(Refusal::UnknownMemberId);
         }
-        if self.pending.contains_key(&entry.member) {
+        if self.pending.contains(&entry.member) {
             return Ok(Leaver::Pending(entry.member.clone()));
         }
         self.check_member(&entry.member, entry.instance.as_ref())?;
@@ -132,18 +131,22 @@ impl Group {
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
-        let sessions = self.sessions.iter().find(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| until);
-        self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()
+        [self.pending.first(), self.sessions.first(), self.phase_deadline()].into_iter().flatten().min()
     }
 
     /// A member's session is paused while its request is parked (G-434). A newcomer's session keeps running, because
     /// the broker could not otherwise detect that the client is gone.
-    fn is_session_paused(&self, id: &MemberId) -> bool {
+    pub(super) fn is_session_paused(&self, id: &MemberId) -> bool {
         match &self.state {
-            State::Preparing(preparing) => preparing.parked.contains_key(id) && !preparing.newcomers.contains(id),
+            State::Preparing(preparing) => preparing.parked.contains_key(id) && !preparing.newcomers.contains_key(id),
             State::Completing(completing) => completing.parked.contains_key(id),
             State::Empty { .. } | State::Stable(_) => false,
         }
+    }
+
+    /// Must follow whenever a member's request is parked or unparked.
+    pub(super) fn sync_pause(&mut self, id: &MemberId) {
+        self.sessions.set_paused(id, self.is_session_paused(id));
     }
 
     pub(super) fn phase_deadline(&self) -> Option<i64> {
@@ -178,13 +181,9 @@ impl Group {
 impl GroupStep {
     fn expire_sessions(&mut self, now: Now) {
         let group = &mut self.next;
-        let gone: Vec<MemberId> =
-            group.sessions.due(now.mono_ms).filter(|id| !group.is_session_paused(id)).cloned().collect();
-        if group.pending.values().any(|until| *until <= now.mono_ms) {
-            let in_time = group.pending.iter().filter(|(_, until)| **until > now.mono_ms);
-            let in_time: BTreeMap<MemberId, i64> = in_time.map(|(id, until)| (id.clone(), *until)).collect_btree();
-            group.pending = Arc::new(in_time);
-        }
+        let [gone, unused] =
+            [&group.sessions, &group.pending].map(|all| all.due(now.mono_ms).cloned().collect::<Vec<_>>());
+        unused.iter().for_each(|id| group.pending.remove(id));
         for id in &gone {
             self.remove(id, DepartureReason::SessionTimedOut, now);
         }
@@ -203,7 +202,7 @@ impl GroupStep {
             State::Stable(stable) => stable.barrier.missing.clone(),
         };
         // These members joined but never sent SyncGroup (G-407i).
-        for id in &missing {
+        for id in missing.keys() {
             self.remove(id, DepartureReason::DidNotSync, now);
         }
         self.rebalance_after_removal(now);

@@ -37,9 +37,9 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use any::{AnyGroup, GroupType};
@@ -56,7 +56,7 @@ pub use row::{GroupRow, RowState};
 pub use settings::{GroupOverrides, GroupSettings, OffsetReset};
 
 use deadlines::Deadlines;
-use roster::Roster;
+use roster::{MemberSet, Roster};
 
 /// The protocol type of consumers, as opposed to Kafka Connect's workers, for example.
 pub const CONSUMER: &str = "consumer";
@@ -79,15 +79,19 @@ pub struct Group {
     rebalances: [Option<i64>; 3],
     protocol_type: Option<Arc<str>>,
     roster: Roster,
-    /// When each member's session expires, in monotonic milliseconds. It has exactly the roster's ids.
+    /// When each member's session expires, in monotonic milliseconds. It has exactly the roster's ids, and pauses
+    /// those for which [`Self::is_session_paused`] holds.
     sessions: Deadlines,
     /// The ids that were issued with MEMBER_ID_REQUIRED and not used yet, with their expiry times (G-412).
-    pending: Arc<BTreeMap<MemberId, i64>>,
+    pending: Deadlines,
     state: State,
     row: Arc<GroupRow>,
     /// The memory of the members in `row`, which outlive the roster's during a rebalance.
     row_bytes: usize,
 }
+
+/// The requests that wait, one for each member at most.
+type Parked = SharedMap<MemberId, ReplyTo>;
 
 /// The states of G-406.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,9 +112,9 @@ struct Preparing {
     wait: JoinWait,
     /// The previous leader. It leads again if it rejoins in time.
     leader: Option<MemberId>,
-    parked: BTreeMap<MemberId, ReplyTo>,
+    parked: Parked,
     /// Members that have had no JoinGroup response yet. Their sessions run even while they are parked (G-434).
-    newcomers: BTreeSet<MemberId>,
+    newcomers: MemberSet,
 }
 
 /// The deadline of the join phase.
@@ -135,7 +139,7 @@ enum JoinWait {
 struct Completing {
     elected: Elected,
     barrier: SyncBarrier,
-    parked: BTreeMap<MemberId, ReplyTo>,
+    parked: Parked,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -155,14 +159,14 @@ struct Elected {
 /// joins and never syncs would block the group forever (C-83).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct SyncBarrier {
-    missing: BTreeSet<MemberId>,
+    missing: MemberSet,
     until_ms: i64,
 }
 
 impl SyncBarrier {
     fn rename(&mut self, old: &MemberId, new: &MemberId) {
-        if self.missing.remove(old) {
-            self.missing.insert(new.clone());
+        if self.missing.take(old).is_some() {
+            self.missing.insert(new.clone(), ());
         }
     }
 }
@@ -186,7 +190,7 @@ impl Group {
             protocol_type: None,
             roster: Roster::default(),
             sessions: Deadlines::default(),
-            pending: Arc::default(),
+            pending: Deadlines::default(),
             state: State::Empty { since_ms: now.wall_ms },
             row: Arc::new(row),
             row_bytes: 0,
@@ -261,19 +265,7 @@ impl Group {
 
     fn release_parked(&self, refusal: Refusal) -> GroupStep {
         let mut step = GroupStep::of(self);
-        match &mut step.next.state {
-            State::Preparing(preparing) => {
-                for (id, reply) in std::mem::take(&mut preparing.parked) {
-                    step.replies.push((reply, JoinReply::refused(refusal, id).into()));
-                }
-            }
-            State::Completing(completing) => {
-                for reply in std::mem::take(&mut completing.parked).into_values() {
-                    step.replies.push((reply, SyncReply::refused(refusal).into()));
-                }
-            }
-            State::Empty { .. } | State::Stable(_) => {}
-        }
+        step.refuse_all_parked(refusal);
         step
     }
 

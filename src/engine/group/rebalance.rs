@@ -1,11 +1,11 @@
 //! The join phase of a rebalance. It ends when all members have joined or its deadline passes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::roster::MemberSet;
 use super::{
-    Completing, DepartureReason, Elected, Group, GroupStep, JoinReply, JoinWait, JoinedMember, Preparing, State,
-    SyncBarrier, SyncReply,
+    Completing, DepartureReason, Elected, Group, GroupStep, JoinReply, JoinWait, JoinedMember, Parked, Preparing,
+    State, SyncBarrier, SyncReply,
 };
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
@@ -16,14 +16,11 @@ const MIN_REPEATED_WAIT_MS: i64 = 1000;
 impl GroupStep {
     /// Moves a Stable or Completing group to Preparing (G-407b, c). The caller checks whether all have already joined.
     pub(super) fn open_rebalance(&mut self, now: Now) {
-        let leader = match &mut self.next.state {
+        let leader = match &self.next.state {
             State::Empty { .. } | State::Preparing(_) => return,
             State::Completing(completing) => {
                 let leader = completing.elected.leader.clone();
-                let parked = std::mem::take(&mut completing.parked);
-                for reply in parked.into_values() {
-                    self.reply(reply, SyncReply::refused(Refusal::RebalanceInProgress));
-                }
+                self.refuse_all_parked(Refusal::RebalanceInProgress);
                 self.next.roster.assign(&[]);
                 leader
             }
@@ -33,8 +30,8 @@ impl GroupStep {
         self.next.state = State::Preparing(Preparing {
             wait: JoinWait::Joining { until_ms },
             leader: Some(leader),
-            parked: BTreeMap::new(),
-            newcomers: BTreeSet::new(),
+            parked: Parked::default(),
+            newcomers: MemberSet::default(),
         });
     }
 
@@ -95,7 +92,7 @@ impl GroupStep {
         } else if parked.is_empty() {
             self.wait_again(now);
         } else {
-            self.begin_generation(leader, parked, now);
+            self.begin_generation(leader, &parked, now);
         }
     }
 
@@ -113,7 +110,7 @@ impl GroupStep {
         }
     }
 
-    fn begin_generation(&mut self, previous_leader: Option<MemberId>, parked: BTreeMap<MemberId, ReplyTo>, now: Now) {
+    fn begin_generation(&mut self, previous_leader: Option<MemberId>, parked: &Parked, now: Now) {
         let group = &mut self.next;
         let oldest = || group.roster.iter().filter(|m| parked.contains_key(&m.id)).min_by_key(|m| m.join_order);
         let leader = previous_leader.filter(|id| parked.contains_key(id)).or_else(|| oldest().map(|m| m.id.clone()));
@@ -126,11 +123,11 @@ impl GroupStep {
         group.state = State::Completing(Completing {
             elected: Elected { leader, protocol },
             barrier: SyncBarrier { missing: group.roster.ids(), until_ms },
-            parked: BTreeMap::new(),
+            parked: Parked::default(),
         });
-        for (id, reply) in parked {
-            let response = self.next.join_reply(&id);
-            self.reply(reply, response);
+        for (id, reply) in parked.iter() {
+            let response = self.next.join_reply(id);
+            self.reply(*reply, response);
         }
     }
 
@@ -159,10 +156,32 @@ impl GroupStep {
 
     /// Removes and returns the member's parked request.
     pub(super) fn unpark(&mut self, id: &MemberId) -> Option<ReplyTo> {
-        match &mut self.next.state {
-            State::Preparing(preparing) => preparing.parked.remove(id),
-            State::Completing(completing) => completing.parked.remove(id),
-            State::Empty { .. } | State::Stable(_) => None,
+        let reply = self.next.parked_mut()?.take(id)?;
+        self.next.sync_pause(id);
+        Some(reply)
+    }
+
+    /// Parks a JoinGroup or a SyncGroup. An earlier one from the same member gets REBALANCE_IN_PROGRESS (G-419 R).
+    pub(super) fn park(&mut self, id: &MemberId, reply: ReplyTo) {
+        let Some(parked) = self.next.parked_mut() else { return };
+        let earlier = parked.get(id).copied();
+        parked.insert(id.clone(), reply);
+        self.next.sync_pause(id);
+        if let Some(earlier) = earlier {
+            self.refuse_parked(earlier, Refusal::RebalanceInProgress, id.clone());
+        }
+    }
+
+    /// Removes and returns all parked requests.
+    pub(super) fn unpark_all(&mut self) -> Parked {
+        let parked = self.next.parked_mut().map(std::mem::take).unwrap_or_default();
+        parked.keys().for_each(|id| self.next.sync_pause(id));
+        parked
+    }
+
+    pub(super) fn refuse_all_parked(&mut self, refusal: Refusal) {
+        for (id, reply) in self.unpark_all().iter() {
+            self.refuse_parked(*reply, refusal, id.clone());
         }
     }
 
@@ -177,6 +196,14 @@ impl GroupStep {
 }
 
 impl Group {
+    fn parked_mut(&mut self) -> Option<&mut Parked> {
+        match &mut self.state {
+            State::Preparing(preparing) => Some(&mut preparing.parked),
+            State::Completing(completing) => Some(&mut completing.parked),
+            State::Empty { .. } | State::Stable(_) => None,
+        }
+    }
+
     /// Builds the JoinGroup reply for the current generation. Only the leader gets the members' metadata (G-420).
     pub(super) fn join_reply(&self, id: &MemberId) -> JoinReply {
         let Some(elected) = self.elected() else {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{CollectBTree, InstanceId, MemberId, TopicName};
 
 /// A member of a group (G-401).
@@ -35,7 +36,11 @@ impl Member {
     fn bytes(&self) -> usize {
         let instance = self.instance.as_ref().map_or("", InstanceId::as_str);
         let own = member_bytes(&[self.id.as_str(), instance, &self.client_id], &self.protocols);
-        own.saturating_add(self.assignment.len().saturating_mul(2)).max(4 << 10).next_power_of_two()
+        let indexed: usize = self.protocols.iter().map(|(name, _)| name.len()).sum();
+        own.saturating_add(indexed)
+            .saturating_add(self.assignment.len().saturating_mul(2))
+            .max(4 << 10)
+            .next_power_of_two()
     }
 
     fn protocol_names(&self) -> BTreeSet<&str> {
@@ -57,20 +62,26 @@ pub(super) fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
 
 pub(super) type Members = BTreeMap<MemberId, Arc<Member>>;
 
-/// The members by id, and the static members by instance id. This type keeps the two maps consistent.
+/// A set of members that a step can change without copying it.
+pub(super) type MemberSet = SharedMap<MemberId, ()>;
+
+/// The members, with the indexes that let one of them join without a look at the others.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Roster {
-    members: Arc<Members>,
-    statics: Arc<BTreeMap<InstanceId, MemberId>>,
+    members: SharedMap<MemberId, Arc<Member>>,
+    statics: SharedMap<InstanceId, MemberId>,
+    by_arrival: SharedMap<(u64, MemberId), ()>,
+    /// How many members support each protocol.
+    supporters: SharedMap<Arc<str>, usize>,
     /// The estimated memory of the members.
     bytes: usize,
 }
 
 impl Roster {
-    pub(super) fn of(members: &Arc<Members>) -> Self {
-        let holder = |m: &Arc<Member>| m.instance.clone().map(|instance| (instance, m.id.clone()));
-        let statics = Arc::new(members.values().filter_map(holder).collect_btree());
-        Self { members: Arc::clone(members), statics, bytes: members.values().map(|member| member.bytes()).sum() }
+    pub(super) fn of(members: &Members) -> Self {
+        let mut roster = Self::default();
+        members.values().for_each(|member| roster.insert(Arc::clone(member)));
+        roster
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -78,7 +89,7 @@ impl Roster {
     }
 
     pub(super) fn shared(&self) -> Arc<Members> {
-        Arc::clone(&self.members)
+        Arc::new(self.iter().map(|member| (member.id.clone(), Arc::clone(member))).collect_btree())
     }
 
     pub(super) fn len(&self) -> usize {
@@ -101,8 +112,8 @@ impl Roster {
         self.members.values()
     }
 
-    pub(super) fn ids(&self) -> BTreeSet<MemberId> {
-        self.members.keys().cloned().collect_btree()
+    pub(super) fn ids(&self) -> MemberSet {
+        self.members.keys().map(|id| (id.clone(), ())).collect()
     }
 
     /// Returns the member that holds an instance id.
@@ -111,36 +122,48 @@ impl Roster {
     }
 
     pub(super) fn next_join_order(&self) -> u64 {
-        self.iter().map(|m| m.join_order.saturating_add(1)).max().unwrap_or(0)
+        self.by_arrival.last_key_while(|_| true).map_or(0, |(order, _)| order.saturating_add(1))
     }
 
     pub(super) fn put(&mut self, member: Member) {
-        self.remove(&member.id.clone());
+        self.remove(&member.id);
+        self.insert(Arc::new(member));
+    }
+
+    fn insert(&mut self, member: Arc<Member>) {
         self.bytes = self.bytes.saturating_add(member.bytes());
         if let Some(instance) = &member.instance {
-            Arc::make_mut(&mut self.statics).insert(instance.clone(), member.id.clone());
+            self.statics.insert(instance.clone(), member.id.clone());
         }
-        Arc::make_mut(&mut self.members).insert(member.id.clone(), Arc::new(member));
+        for name in member.protocol_names() {
+            self.supporters.insert(name.into(), self.supporters_of(name).saturating_add(1));
+        }
+        self.by_arrival.insert((member.join_order, member.id.clone()), ());
+        self.members.insert(member.id.clone(), member);
     }
 
     pub(super) fn remove(&mut self, id: &MemberId) {
-        if !self.contains(id) {
-            return;
+        let Some(member) = self.members.take(id) else { return };
+        self.bytes = self.bytes.saturating_sub(member.bytes());
+        if let Some(instance) = &member.instance {
+            self.statics.remove(instance);
         }
-        let removed = Arc::make_mut(&mut self.members).remove(id);
-        self.bytes = self.bytes.saturating_sub(removed.as_ref().map_or(0, |member| member.bytes()));
-        if let Some(instance) = removed.as_ref().and_then(|m| m.instance.as_ref()) {
-            Arc::make_mut(&mut self.statics).remove(instance);
+        for name in member.protocol_names() {
+            match self.supporters_of(name).saturating_sub(1) {
+                0 => self.supporters.remove(name),
+                rest => self.supporters.insert(name.into(), rest),
+            }
         }
+        self.by_arrival.remove(&(member.join_order, id.clone()));
     }
 
     /// Sets all assignments. A member that is not listed gets an empty one, and unknown ids are ignored (G-444).
     pub(super) fn assign(&mut self, assignments: &[(MemberId, Bytes)]) {
         let given: BTreeMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect_btree();
-        for (id, member) in Arc::make_mut(&mut self.members) {
-            let assignment = given.get(id).map(|bytes| (*bytes).clone()).unwrap_or_default();
+        for member in self.members.clone().values() {
+            let assignment = given.get(&member.id).map(|bytes| (*bytes).clone()).unwrap_or_default();
             if member.assignment != assignment {
-                Arc::make_mut(member).assignment = assignment;
+                self.members.insert(member.id.clone(), Arc::new(Member { assignment, ..Member::clone(member) }));
             }
         }
         self.bytes = self.iter().map(|member| member.bytes()).sum();
@@ -151,29 +174,26 @@ impl Roster {
         self.iter().map(|m| i64::from(m.rebalance_timeout_ms)).max().unwrap_or(0)
     }
 
-    /// Returns the protocols that every member supports.
-    fn common(&self) -> BTreeSet<&str> {
-        let mut supporters: BTreeMap<&str, usize> = BTreeMap::new();
-        for name in self.iter().flat_map(|m| m.protocol_names()) {
-            let count = supporters.entry(name).or_default();
-            *count = count.saturating_add(1);
-        }
-        supporters.into_iter().filter(|(_, count)| *count == self.len()).map(|(name, _)| name).collect_btree()
+    fn supporters_of(&self, protocol: &str) -> usize {
+        self.supporters.get(protocol).copied().unwrap_or(0)
+    }
+
+    /// Whether every member supports the protocol.
+    fn is_common(&self, protocol: &str) -> bool {
+        self.supporters.get(protocol) == Some(&self.len())
     }
 
     /// Whether one of `protocols` is supported by every member (G-413).
     pub(super) fn all_support_one_of(&self, protocols: &[(String, Bytes)]) -> bool {
-        let common = self.common();
-        protocols.iter().any(|(name, _)| common.contains(name.as_str()))
+        protocols.iter().any(|(name, _)| self.is_common(name))
     }
 
     /// Chooses the protocol. Each member votes for its first choice among the common ones, and the leader's preference
     /// breaks a tie (G-432).
     pub(super) fn elect(&self, leader: &MemberId) -> Arc<str> {
-        let common = self.common();
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for member in self.iter() {
-            if let Some((name, _)) = member.protocols.iter().find(|(name, _)| common.contains(name.as_str())) {
+            if let Some((name, _)) = member.protocols.iter().find(|(name, _)| self.is_common(name)) {
                 let count = votes.entry(name).or_default();
                 *count = count.saturating_add(1);
             }
@@ -181,6 +201,10 @@ impl Roster {
         let most = votes.values().max().copied();
         let preferred = self.get(leader).map(|m| m.protocols.as_slice()).unwrap_or_default();
         let winner = preferred.iter().map(|(name, _)| name.as_str()).find(|name| votes.get(name).copied() == most);
-        Arc::from(winner.or_else(|| common.first().copied()).unwrap_or_default())
+        Arc::from(
+            winner
+                .or_else(|| self.supporters.keys().map(|name| &**name).find(|name| self.is_common(name)))
+                .unwrap_or_default(),
+        )
     }
 }

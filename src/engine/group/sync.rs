@@ -24,11 +24,8 @@ impl Group {
             }
             State::Completing(completing) => {
                 completing.barrier.missing.remove(member);
-                let earlier = completing.parked.insert(member.clone(), reply);
                 let leads = completing.elected.leader == *member;
-                if let Some(earlier) = earlier {
-                    step.reply(earlier, SyncReply::refused(Refusal::RebalanceInProgress));
-                }
+                step.park(member, reply);
                 if leads {
                     step.apply_assignment(sync, now);
                 }
@@ -69,17 +66,17 @@ impl Group {
 impl GroupStep {
     /// Makes the group Stable (G-444). Members that have not sent SyncGroup yet must still do so before the deadline.
     fn apply_assignment(&mut self, sync: &SyncRequest, now: Now) {
-        let State::Completing(completing) = &mut self.next.state else {
+        let State::Completing(completing) = &self.next.state else {
             return;
         };
-        let parked = std::mem::take(&mut completing.parked);
         let (elected, barrier) = (completing.elected.clone(), completing.barrier.clone());
+        let parked = self.unpark_all();
         self.next.state = State::Stable(Stable { elected, barrier });
         self.next.roster.assign(&sync.assignments);
         self.store_row();
-        for (id, reply) in parked {
-            self.next.restart_session(&id, now);
-            self.reply_to_sync(&id, reply);
+        for (id, reply) in parked.iter() {
+            self.next.restart_session(id, now);
+            self.reply_to_sync(id, *reply);
         }
     }
 

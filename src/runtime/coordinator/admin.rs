@@ -71,7 +71,7 @@ impl Coordinator {
                 TopicKey::Id(id) => (self.state.deletable_by_id(*id)?, Refusal::UnknownTopicId),
             };
             let names = (topic.id, topic.name.clone());
-            let rows = self.state.rows_of(&topic);
+            let rows = topic.parts.len();
             topics.insert(topic.id, topic).map_or(Ok((names, rows)), |_| Err(unknown))
         };
         while let Some(key) = keys.get(results.len()).filter(|_| rows < ROWS_PER_TURN) {

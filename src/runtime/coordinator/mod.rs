@@ -311,6 +311,9 @@ impl Coordinator {
         }
         let woken = self.state.wake_share_fetches(&self.settings.groups);
         turn.held.extend(woken.into_iter().map(|to| Outgoing::Reply(to, Reply::Done)));
+        if self.state.is_sweeping() {
+            self.next_upkeep_mono_ms = now.mono_ms;
+        }
         self.ending_this_turn.clear();
         self.send_markers(now, &mut turn);
         self.state.commit();
@@ -483,11 +486,11 @@ impl Coordinator {
             }
             Step::MoveLogStart(moved) => self.move_log_start(moved, &mut effects),
             Step::Upkeep => {
-                for id in self.state.expire_ids(self.settings.config.transactions.id_expiration_ms, now) {
+                let config = &self.settings.config;
+                let retention_ms = i64::from(config.groups.offsets_retention_minutes).saturating_mul(60_000);
+                for id in self.state.sweep(config.transactions.id_expiration_ms, retention_ms, now) {
                     effects.emit(Event::IdExpired { id });
                 }
-                let retention_minutes = i64::from(self.settings.config.groups.offsets_retention_minutes);
-                self.state.expire_offsets(retention_minutes.saturating_mul(60_000), now);
             }
             Step::Stop => effects.reply_group(self.state.stop_groups()),
         }

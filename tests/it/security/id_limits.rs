@@ -57,8 +57,7 @@ fn every_way_to_exceed_a_limit_is_refused_and_the_log_names_the_setting_once() {
     assert_eq!(client.add_partitions("a", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("a"), &Batch::transactional(owner, 0, 1)).code, 0);
 
-    let log =
-        eventually("the last line", || Some(server.log()).filter(|log| log.contains("producers.max_ids is reached")));
+    let log = eventually("the last line", || Some(server.log()).filter(|log| log.contains("producers.max_ids or")));
     for setting in ["groups.max_groups", "transactions.max_ids"] {
         assert_eq!(log.matches(&format!("{setting} is reached")).count(), 1, "{log}");
     }

@@ -231,3 +231,32 @@ fn visible_offsets_can_be_read_in_pages() {
     assert_eq!(slice(&bench, Some(("h", P)), 9), "h-0@9 i-1@4 j-0@9");
     assert_eq!(slice(&bench, Some(("k", P)), 9), "");
 }
+
+#[test]
+fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
+    for (groups, ids, is_deleted) in [(2_500, 0, true), (2_500, 0, false), (0, 3_001, false), (999, 1_001, false)] {
+        let mut bench = Bench::new();
+        (0..groups).for_each(|group| [P, Q].into_iter().for_each(|part| bench.plain(&group.to_string(), part, 1)));
+        for id in 0..ids {
+            bench.init(&id.to_string());
+        }
+        if is_deleted {
+            bench.delete("t");
+            assert!(bench.coordinator.is_sweeping() && bench.coordinator.visible_offsets(None, 1).is_empty());
+        }
+        let (state, retention_ms) = (&mut bench.coordinator, if is_deleted { i64::MAX } else { 0 });
+        loop {
+            state.sweep(0, retention_ms, now(1));
+            assert!(state.rows().len() <= 3_000, "{} rows in one turn", state.rows().len());
+            state.commit();
+            if !state.is_sweeping() {
+                break;
+            }
+        }
+        assert_eq!(
+            memory::StateKind::ALL.map(|kind| state.state_bytes(kind))[1..],
+            [0; 5],
+            "{groups} groups, {ids} ids"
+        );
+    }
+}

@@ -56,7 +56,7 @@ fn joining_without_a_member_id() {
         let result = bench.answers.values().last().cloned();
         let expected = JoinReply::refused(Refusal::MemberIdRequired, MemberId::from("n"));
         assert_eq!(result, Some(expected.into()), "G-417");
-        assert!(bench.group.pending.contains_key("n") && !bench.group.roster.contains(&MemberId::from("n")));
+        assert!(bench.group.pending.contains(&"n".into()) && !bench.group.roster.contains(&MemberId::from("n")));
         assert_eq!(bench.group.state_name(), state);
         check("G-412 v3 and below", state, &[new("n")], "parked");
         check("G-412 a new instance", state, &[static_join("n", "in")], "parked");
@@ -223,9 +223,9 @@ fn issued_ids_are_bounded() {
     bench.join(&modern("first"));
     let until = bench.now.mono_ms + 2 * i64::from(SESSION_MS);
     let many = (1..10_000).map(|n| (MemberId::from(format!("n{n}")), until));
-    Arc::make_mut(&mut bench.group.pending).extend(many);
+    many.into_iter().for_each(|(id, until)| bench.group.pending.set(&id, until));
     assert_eq!(bench.group.pending.len(), 10_000);
     bench.join(&modern("last"));
     assert_eq!(bench.group.pending.len(), 10_000);
-    assert!(bench.group.pending.contains_key("last") && !bench.group.pending.contains_key("first"));
+    assert!(bench.group.pending.contains(&"last".into()) && !bench.group.pending.contains(&"first".into()));
 }

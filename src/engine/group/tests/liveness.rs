@@ -68,7 +68,7 @@ fn leaving() {
         assert_eq!(bench.leave(&[leaving]), [expected], "G-457 {rule}");
         assert_eq!(bench.group.state_name(), after, "G-457 {rule}");
         let gone = MemberId::from(leaving.0);
-        assert!(expected.is_some() || !bench.group.roster.contains(&gone) && !bench.group.pending.contains_key(&gone));
+        assert!(expected.is_some() || !bench.group.roster.contains(&gone) && !bench.group.pending.contains(&gone));
     }
 }
 

@@ -12,7 +12,7 @@ mod replace;
 mod sync;
 mod table;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -292,17 +292,20 @@ impl Bench {
 
 /// Checks the invariants of every group (V-1202).
 fn check_invariants(group: &Group) {
-    let ids = group.roster.ids();
+    let ids: BTreeSet<MemberId> = group.roster.ids().keys().cloned().collect();
     assert!(
         group.sessions.len() == ids.len() && ids.iter().all(|id| group.sessions.get(id).is_some()),
         "sessions and members differ"
     );
-    assert!(group.pending.keys().all(|id| !ids.contains(id)), "a pending member");
+    assert!(group.pending.iter().all(|(id, _)| !ids.contains(id)), "a pending member");
+    let running: BTreeSet<&MemberId> = group.sessions.iter().map(|(id, _)| id).collect();
+    assert!(running.into_iter().eq(ids.iter().filter(|id| !group.is_session_paused(id))), "the paused sessions");
+    assert_eq!(Roster::of(&group.roster.shared()), group.roster, "the roster's indexes");
     let statics = group.roster.iter().filter_map(|m| m.instance.clone().map(|i| (i, m.id.clone())));
     for (i, id) in statics {
         assert_eq!(group.roster.holder(&i), Some(&id));
     }
-    let within = |set: &BTreeSet<MemberId>| set.is_subset(&ids);
+    let within = |set: &MemberSet| set.keys().all(|id| ids.contains(id));
     match &group.state {
         State::Empty { .. } => assert!(ids.is_empty()),
         State::Preparing(p) => {
@@ -311,8 +314,8 @@ fn check_invariants(group: &Group) {
         }
         State::Completing(c) => {
             assert!(ids.contains(&c.elected.leader) && within(&c.barrier.missing));
-            assert!(c.barrier.missing.contains(&c.elected.leader), "a leader that synced");
-            assert!(c.parked.keys().all(|id| ids.contains(id) && !c.barrier.missing.contains(id)));
+            assert!(c.barrier.missing.contains_key(&c.elected.leader), "a leader that synced");
+            assert!(c.parked.keys().all(|id| ids.contains(id) && !c.barrier.missing.contains_key(id)));
             assert!(group.roster.iter().all(|m| m.protocols.iter().any(|(name, _)| **name == *c.elected.protocol)));
         }
         State::Stable(s) => {

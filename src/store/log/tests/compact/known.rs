@@ -47,7 +47,7 @@ fn each_rule_keeps_its_batches() {
         ("C-25", vec![txn(7, 1), End(7, Abort), put(2), Roll, PASS, EXPIRE, PASS, Act::Restart(false)], "0:0 1:A 2:1"),
         ("T-555: a marker alone", vec![End(7, Commit), put(2), Roll, PASS, EXPIRE, PASS], "0:Ch 1:1"),
         ("T-556: the last record", last_expired(), "1:1h"),
-        ("T-556: once it is not the last", [last_expired(), vec![put(2), PASS]].concat(), "1:0 2:1"),
+        ("T-556: once it is not the last", [last_expired(), vec![put(2), PASS]].concat(), "2:1"),
         ("T-556: before an open transaction", vec![put(1), delete(), Roll, txn(7, 2), PASS, EXPIRE, PASS], "1:1h 2:1"),
         ("T-556: the rest of its batch", vec![Act::Write(None, 4, mixed), Roll, PASS, EXPIRE, PASS], "0:2h"),
         ("T-557", vec![put(1), txn(7, 1), put(2), Roll, txn(7, 1), End(7, Abort), PASS], "0:1 2:1 3:1 4:A"),

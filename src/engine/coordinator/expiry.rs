@@ -1,0 +1,39 @@
+//! Removes what has expired or belongs to a deleted topic, in sweeps that take as many turns as they need.
+
+use super::CoordinatorState;
+use crate::engine::{GroupId, Now, TransactionalId};
+
+/// A turn of a sweep ends after about this many ids, groups and offsets.
+pub(super) const VISITS_PER_TURN: usize = if cfg!(simulator) { 2 } else { 1_000 };
+
+/// Where a sweep continues. It is not rolled back, so what a full disk keeps from expiring is left to the next sweep.
+#[derive(Debug, Default)]
+pub(super) enum Sweep {
+    #[default]
+    Finished,
+    Ids(TransactionalId),
+    Groups(GroupId),
+}
+
+impl CoordinatorState {
+    /// Begins or continues a sweep, and returns the transactional ids that it has removed.
+    pub fn sweep(&mut self, id_expiration_ms: i64, offset_retention_ms: i64, now: Now) -> Vec<TransactionalId> {
+        let ids =
+            if matches!(self.sweep, Sweep::Groups(_)) { Vec::new() } else { self.expire_ids(id_expiration_ms, now) };
+        if !matches!(self.sweep, Sweep::Ids(_)) {
+            self.expire_offsets(offset_retention_ms, now);
+        }
+        ids
+    }
+
+    /// Has a sweep visit all groups next.
+    pub(super) fn sweep_groups(&mut self) {
+        if !matches!(self.sweep, Sweep::Ids(_)) {
+            self.sweep = Sweep::Groups("".into());
+        }
+    }
+
+    pub fn is_sweeping(&self) -> bool {
+        !matches!(self.sweep, Sweep::Finished)
+    }
+}
