@@ -11,7 +11,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use crate::child::{Server, now};
+use crate::child::{Server, eventually, now};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 
@@ -83,6 +83,8 @@ impl Host {
             Self { server: Server::on(dir, &launcher, &[], &VARIABLES), phase: Mutex::default(), _cgroup: cgroup };
         assert_eq!(host.connect().create_topic(WITNESS, 1), 0);
         assert!(host.server.log().contains("limit_mib=64"), "the broker does not see its limit");
+        // Writing the reserve delays commits once, and has nothing to do with the load.
+        eventually("the reserve", || host.server.log().contains("disk space reserved").then_some(()));
         host
     }
 

@@ -51,6 +51,8 @@ pub(crate) enum Load {
     Transactions,
     StagedOffsets,
     Producers,
+    /// Empty transactions, whose markers make the partitions remember their producers.
+    Markers,
     /// Small batches that become large when the topic's codec is applied.
     Compressed,
     /// Idle consumers of all partitions.
@@ -89,6 +91,7 @@ impl Load {
             Self::Transactions => records::transactions(host),
             Self::StagedOffsets => records::staged_offsets(host),
             Self::Producers => records::producers(host),
+            Self::Markers => records::markers(host),
             Self::Compressed => records::compressed(host),
             Self::Polls => records::polls(host),
         }

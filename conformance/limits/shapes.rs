@@ -13,7 +13,7 @@ use crate::table::row;
 
 /// What a broker with 64 MiB accepts.
 const MAX_DECODED_BYTES: usize = 4 << 20;
-const MAX_WORK_BYTES: usize = 16 << 20;
+const MAX_WORK_BYTES: usize = 8 << 20;
 const MAX_FRAME_BYTES: usize = (16 << 20) - 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -101,7 +101,7 @@ pub(super) fn check_size(changes: usize) -> Result<(), EntryError> {
 /// Explains why the coordinator refused a whole request.
 pub(super) fn not_stored(refusal: Refusal) -> EntryError {
     let why = if refusal == Refusal::KafkaStorageError {
-        "The disk is full, so nothing was changed."
+        "The disk is full. Send the request again when it has room."
     } else if refusal == Refusal::PolicyViolation {
         "The request has too many broad filters, so nothing was deleted. Send fewer at a time."
     } else {

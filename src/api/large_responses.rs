@@ -5,7 +5,7 @@ use kafka_protocol::protocol::Encodable;
 
 use super::ctx::{Call, Close, Ctx, HandlerResult, unencodable};
 use super::service::Handled;
-use super::{metadata, offset_fetch};
+use super::{metadata, offset_fetch, produce};
 use crate::engine::Refusal;
 use crate::runtime::futures::noting_wait;
 use crate::runtime::log_reads::Reserved;
@@ -18,9 +18,8 @@ const SMALL_BYTES: usize = 32 << 10;
 /// How many responses that are built already may wait for memory.
 const MAX_WAITING: usize = 2;
 
-/// The records of the first two are counted already. A Produce must not wait here, because the responses that are
-/// pipelined behind it would keep their memory meanwhile.
-const UNCOUNTED: [Api; 3] = [Api::Fetch, Api::ShareFetch, Api::Produce];
+/// Their records are counted already.
+const UNCOUNTED: [Api; 2] = [Api::Fetch, Api::ShareFetch];
 
 /// The APIs whose response can be as large as a kind of state.
 pub(super) const REPORTS: [Api; 17] = [
@@ -45,6 +44,10 @@ pub(super) const REPORTS: [Api; 17] = [
 
 /// Reserves the memory for a response that the broker's state may make large, before it is built.
 pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, Close> {
+    if call.api == Api::Produce && ctx.broker.responses().is_full_of_produce() {
+        // The connection is closed before anything is appended, so that a retry adds no duplicates.
+        return if produce::response_bytes(call)? > SMALL_BYTES { Err(is_full(call)) } else { Ok(None) };
+    }
     let (lane, bytes) = if call.api == Api::Metadata {
         (Lane::Lookups, metadata::response_bytes(ctx, call)?)
     } else if call.api == Api::OffsetFetch {
@@ -77,6 +80,7 @@ pub(super) async fn hold(ctx: &Ctx, call: &Call, handled: Handled, reserved: Opt
             return Ok(Handled::Response(pieces));
         }
         Some(reserved) => reserved,
+        None if call.api == Api::Produce => Box::pin(memory.count_produce(bytes)).await,
         None if memory.waiting(Lane::Others) >= MAX_WAITING => return Err(is_full(call)),
         None => Box::pin(memory.reserve(Lane::Others, bytes)).await,
     };

@@ -77,6 +77,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     }
 }
 
+/// Estimates the size of the response, with an error message for each partition.
+pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
+    let topics = call.decode::<ProduceRequest>()?.topic_data;
+    Ok(topics.iter().map(|topic| topic.partition_data.len().saturating_mul(128).saturating_add(topic.name.len())).sum())
+}
+
 async fn store(
     ctx: &Ctx,
     call: &Call,

@@ -72,6 +72,11 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         lower.chain(upper.filter_map(|(key, row)| row.as_ref().map(|row| (key, row))))
     }
 
+    /// Iterates in order over the keys as of the last commit, starting at `from`.
+    pub fn committed_keys(&self, from: K) -> impl Iterator<Item = &K> {
+        self.base.range(from..).map(|(key, _)| key)
+    }
+
     /// Iterates over the keys of the rows that this turn has put.
     pub fn uncommitted_keys(&self) -> impl Iterator<Item = &K> {
         self.uncommitted.iter().filter(|(_, row)| row.is_some()).map(|(key, _)| key)

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 /// This allows the most elements that may be decoded, in a frame of the greatest length.
 const MAX_WORK_BYTES: usize = 384 << 20;
+/// What the program takes whatever its budgets are. It matters only to a broker with very little memory.
+const FIXED_BYTES: usize = 8 << 20;
 
 #[derive(Debug, Clone)]
 pub struct NetLimits {
@@ -52,7 +54,8 @@ impl NetLimits {
 
     /// The most that handling one request may allocate. Such a request has the budget for decoding to itself.
     pub(super) fn max_work_bytes(&self) -> usize {
-        self.decoded_bytes.saturating_mul(4).min(MAX_WORK_BYTES)
+        let [least, most] = [2, 4].map(|times| self.decoded_bytes.saturating_mul(times));
+        most.saturating_sub(FIXED_BYTES).max(least).min(MAX_WORK_BYTES)
     }
 
     /// The time for the TLS handshake and the SASL exchange together (V-147).

@@ -4,22 +4,28 @@
 //! disk and in force. It fails with `KafkaStorageError` if the disk is full, and with `RequestTimedOut` at shutdown, in
 //! which case the outcome is unknown.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::config::Authorizer;
 use crate::engine::access::{
-    Access, AccessError, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, SaltSecret,
+    Access, AccessError, Acl, AclFilter, CredentialChange, Permission, Permissions, Policy, Principal, SaltSecret,
 };
+use crate::engine::coordinator::access::select_acls;
 use crate::engine::quota::QuotaChange;
 use crate::engine::{CollectBTree, Refusal};
 use crate::runtime::broker::{Broker, expect_reply};
+use crate::runtime::futures::blocking;
 use crate::runtime::messages::{Command, Reply};
+
+/// One commit deletes about this much, by [`Acl::bytes`], so that transactions can commit in between.
+const BYTES_PER_TURN: usize = 256 << 10;
 
 #[derive(Debug, Clone)]
 pub enum AccessChange {
     CreateAcls(Vec<Acl>),
-    DeleteAcls(Vec<AclFilter>),
+    DeleteAcls(Vec<Acl>),
     /// AlterUserScramCredentials, with the secret to store if there is none yet.
     AlterCredentials(Vec<CredentialChange>, SaltSecret),
     AlterQuotas {
@@ -65,10 +71,16 @@ impl Broker {
         expect_reply!(Reply::AclsCreated, self.change_access(by, AccessChange::CreateAcls(acls)).await?)
     }
 
-    /// Deletes ACLs in one commit, and returns those that each filter matched. Too many broad filters are a
-    /// `PolicyViolation`.
+    /// Deletes ACLs, and returns those that each filter matched. Too many broad filters are a `PolicyViolation`. Those
+    /// that deny go last, so that a deletion that takes several commits allows nothing meanwhile that it should not.
     pub async fn delete_acls(&self, by: &Principal, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
-        expect_reply!(Reply::AclsDeleted, self.change_access(by, AccessChange::DeleteAcls(filters)).await?)
+        let access = self.access();
+        let selected = blocking(move || select_acls(&access, &filters)).await.map_err(|_| Refusal::RequestTimedOut)?;
+        let matched = selected.ok_or(Refusal::PolicyViolation)?;
+        for some in in_turns(&matched) {
+            self.change_access(by, AccessChange::DeleteAcls(some.into_iter().cloned().collect())).await?;
+        }
+        Ok(matched)
     }
 
     /// Sets and deletes credentials in one commit. The changes of one user succeed or fail together.
@@ -90,9 +102,46 @@ impl Broker {
     }
 }
 
+/// Splits the distinct ACLs into commits, with those that deny at the end.
+fn in_turns(matched: &[Vec<Acl>]) -> Vec<Vec<&Acl>> {
+    let ordered: BTreeSet<_> =
+        matched.iter().flatten().map(|acl| (acl.permission == Permission::Deny, acl)).collect_btree();
+    let (mut turns, mut bytes) = (Vec::<Vec<&Acl>>::new(), 0_usize);
+    for (_, acl) in ordered {
+        match turns.last_mut() {
+            Some(turn) if bytes < BYTES_PER_TURN => turn.push(acl),
+            Some(_) | None => {
+                turns.push(vec![acl]);
+                bytes = 0;
+            }
+        }
+        bytes = bytes.saturating_add(acl.bytes());
+    }
+    turns
+}
+
 /// Two random UUIDs hold 244 bits from the system's generator.
 fn new_secret() -> SaltSecret {
     let mut secret = [0; 32];
     secret.chunks_exact_mut(16).for_each(|half| half.copy_from_slice(uuid::Uuid::new_v4().as_bytes()));
     SaltSecret(secret)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::access::tests::acl;
+
+    #[test]
+    fn a_large_deletion_takes_several_commits_and_ends_with_the_acls_that_deny() {
+        for (count, commits) in [(0, 0), (1, 1), (300, 1), (3_000, 10)] {
+            let pair =
+                |number| ["deny", "allow"].map(|permission| acl(&format!("{permission} u Read topic t{number}")));
+            let all: Vec<Acl> = (0..count).flat_map(pair).collect();
+            let matched = [all.clone(), all];
+            let turns = in_turns(&matched);
+            assert_eq!((turns.len(), turns.concat().len()), (commits, 2 * count));
+            assert!(turns.concat().is_sorted_by_key(|acl| acl.permission == Permission::Deny));
+        }
+    }
 }

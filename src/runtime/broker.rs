@@ -258,7 +258,23 @@ impl Broker {
         addition: Addition,
         client: Option<Arc<TxnClient>>,
     ) -> Result<(), Refusal> {
+        if let Addition::Parts(parts) = &addition
+            && self.router().partitions.is_full_of_producers()
+        {
+            Box::pin(self.admit_producer(producer, parts.iter().copied().collect())).await?;
+        }
         self.request(Command::Add { id, producer, addition, client }).await.map(drop)
+    }
+
+    /// A marker makes a partition remember its producer, and cannot be refused. So the limit applies before that.
+    async fn admit_producer(&self, producer: Producer, parts: Vec<PartitionId>) -> Result<(), Refusal> {
+        let router = Arc::clone(self.router());
+        let is_refused = move || parts.into_iter().any(|part| router.partitions.refuses_producer(part, producer));
+        match super::futures::blocking(is_refused).await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(Refusal::PolicyViolation),
+            Err(_stopping) => Err(Refusal::NotCoordinator),
+        }
     }
 
     /// Checks that a partition is in the producer's open transaction, and has its grant sent again if so (T-222).

@@ -103,6 +103,10 @@ impl Reads {
         Reserved(Arc::clone(&self.memory).acquire_many_owned(bytes).await.ok())
     }
 
+    pub fn reserved_bytes(&self) -> usize {
+        self.memory_bytes.saturating_sub(self.memory.available_permits())
+    }
+
     /// How many readers wait for memory that others hold.
     pub fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)

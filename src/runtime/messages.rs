@@ -9,7 +9,7 @@ pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
 pub use share::{ShareCommand, ShareReply};
 
 pub use crate::engine::TopicKey;
-use crate::engine::access::{self, Access, Acl, Principal};
+use crate::engine::access::{self, Access, Principal};
 use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
@@ -317,8 +317,6 @@ pub enum Reply {
     Changed(Vec<Result<(), CatalogError>>),
     /// CreateAcls: a result for each ACL.
     AclsCreated(Vec<Result<(), access::AccessError>>),
-    /// DeleteAcls: what each filter matched.
-    AclsDeleted(Vec<Vec<Acl>>),
     /// AlterUserScramCredentials.
     UsersAltered(AlteredUsers),
     /// AlterClientQuotas, in request order.

@@ -26,6 +26,7 @@ use crate::runtime::messages::{PartitionConfig, PartitionMessage};
 use crate::runtime::partition::lifecycle::Lifecycle;
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::ownerless::reply_gone;
+use crate::runtime::partition::producer_count::excludes_transactions;
 use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::router::Router;
@@ -82,6 +83,14 @@ const INLINE_TURNS: usize = 3;
 /// times its duration.
 const STALL_MS: i64 = 20;
 
+#[derive(Debug, Clone, Copy)]
+pub enum Pool {
+    Turns,
+    /// Opens partitions and deletes their files. One request can ask that of thousands, and commits must not queue behind
+    /// them.
+    Files,
+}
+
 enum Work {
     Turn(Arc<Slot>),
     Flush(Arc<Slot>, Box<PendingFlush>),
@@ -108,6 +117,8 @@ pub struct Partitions {
     settings: PartitionSettings,
     clock: Clock,
     work: WorkQueue<Work>,
+    /// See [`Pool::Files`].
+    file_work: WorkQueue<Work>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
     /// See [`STALL_MS`].
@@ -129,6 +140,7 @@ impl Partitions {
             settings,
             clock,
             work: WorkQueue::default(),
+            file_work: WorkQueue::default(),
             flushing: AtomicUsize::new(0),
             inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
@@ -296,6 +308,21 @@ impl Partitions {
         lifecycle.is_some_and(|lifecycle| lifecycle.owner().is_some_and(|owner| owner.has_open_grant(header, txn)))
     }
 
+    pub fn is_full_of_producers(&self) -> bool {
+        excludes_transactions(&self.settings.producers, self.settings.config.memory.state_bytes)
+    }
+
+    /// Whether the producer would be one more for the partition, and not its first, which is logged as a refusal. The
+    /// call waits for a running turn.
+    pub fn refuses_producer(&self, part: PartitionId, producer: Producer) -> bool {
+        let is_stranger = |owner: &PartitionOwner| owner.knows_only_others(producer);
+        let is_refused = self.slot(part).is_some_and(|slot| slot.lifecycle.lock().owner().is_some_and(is_stranger));
+        if is_refused {
+            self.settings.events.warnings().producer_limit_reached(part, producer.id, self.clock.now());
+        }
+        is_refused
+    }
+
     /// Returns the partition's row if it is damaged.
     pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
@@ -314,8 +341,21 @@ impl Partitions {
     }
 
     fn schedule(&self, slot: &Arc<Slot>, message: PartitionMessage) {
+        let is_drop = matches!(message, PartitionMessage::Drop);
         if slot.enqueue(message) == Scheduled::No {
-            self.work.push(Work::Turn(Arc::clone(slot)));
+            self.queue_turn(slot, is_drop);
+        }
+    }
+
+    fn queue_turn(&self, slot: &Arc<Slot>, is_drop: bool) {
+        let pool = if is_drop || slot.shared.is_unloaded() { Pool::Files } else { Pool::Turns };
+        self.queue(pool).push(Work::Turn(Arc::clone(slot)));
+    }
+
+    fn queue(&self, pool: Pool) -> &WorkQueue<Work> {
+        match pool {
+            Pool::Turns => &self.work,
+            Pool::Files => &self.file_work,
         }
     }
 
@@ -342,7 +382,7 @@ impl Partitions {
                 return;
             }
         }
-        self.work.push(Work::Turn(Arc::clone(slot)));
+        self.queue_turn(slot, false);
     }
 
     /// Whether senders may run turns; see [`STALL_MS`].
@@ -364,21 +404,21 @@ impl Partitions {
     /// and a turn may run while the flush before it does.
     ///
     /// The pool grows to `threads` as work comes: each thread starts the next one before its own first job.
-    pub fn run_pool(&self, router: &Router, threads: usize) {
-        let Some(first) = self.work.take() else { return };
+    pub fn run_pool(&self, pool: Pool, router: &Router, threads: usize) {
+        let Some(first) = self.queue(pool).take() else { return };
         std::thread::scope(|scope| {
             let next = std::thread::Builder::new().name("partitions".to_owned());
             if threads > 1
-                && let Err(error) = next.spawn_scoped(scope, || self.run_pool(router, threads - 1))
+                && let Err(error) = next.spawn_scoped(scope, || self.run_pool(pool, router, threads - 1))
             {
                 tracing::warn!(%error, "a thread cannot start, so fewer partitions are flushed at a time");
             }
-            self.work_from(first, router);
+            self.work_from(pool, first, router);
         });
     }
 
-    fn work_from(&self, first: Work, router: &Router) {
-        for work in std::iter::once(first).chain(std::iter::from_fn(|| self.work.take())) {
+    fn work_from(&self, pool: Pool, first: Work, router: &Router) {
+        for work in std::iter::once(first).chain(std::iter::from_fn(|| self.queue(pool).take())) {
             let done = match work {
                 Work::Turn(slot) => self.turn_and_sync(&slot, router),
                 Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
@@ -479,8 +519,8 @@ impl Partitions {
             && idle_at() == before
     }
 
-    /// Lets the pool's threads exit once the queue is empty.
-    pub fn close(&self) {
-        self.work.close();
+    /// Lets a pool's threads exit once its queue is empty.
+    pub fn close(&self, pool: Pool) {
+        self.queue(pool).close();
     }
 }

@@ -15,6 +15,7 @@ pub enum Lane {
 pub struct ResponseMemory {
     reports: Reads,
     lookups: Reads,
+    produce: Reads,
     others: Reads,
     pool_bytes: usize,
 }
@@ -23,13 +24,23 @@ impl ResponseMemory {
     pub fn of(answer_bytes: usize) -> Self {
         let pool_bytes = answer_bytes / 2;
         let pool = || Reads::of(pool_bytes);
-        Self { reports: pool(), lookups: pool(), others: pool(), pool_bytes }
+        Self { reports: pool(), lookups: pool(), produce: Reads::of(usize::MAX), others: pool(), pool_bytes }
     }
 
     /// Reserves `bytes`, but only a little more than half of the pool. A lane thus has one response of any size at a
     /// time, and a few slow readers of smaller ones do not hold it up.
     pub async fn reserve(&self, lane: Lane, bytes: usize) -> Reserved {
         self.pool(lane).reserve_exact(bytes.min((self.pool_bytes / 2).saturating_add(1))).await
+    }
+
+    /// Counts a response to Produce at once. If it waited, those pipelined behind it would keep their memory meanwhile.
+    pub async fn count_produce(&self, bytes: usize) -> Reserved {
+        self.produce.reserve_exact(bytes).await
+    }
+
+    /// Whether so many responses to Produce are unread that no request may add a large one.
+    pub fn is_full_of_produce(&self) -> bool {
+        self.produce.reserved_bytes() > self.pool_bytes
     }
 
     /// How many requests wait for memory in the lane.
@@ -39,6 +50,7 @@ impl ResponseMemory {
 
     pub fn has_waiters(&self) -> bool {
         [Lane::Reports, Lane::Lookups, Lane::Others].into_iter().any(|lane| self.waiting(lane) > 0)
+            || self.is_full_of_produce()
     }
 
     fn pool(&self, lane: Lane) -> &Reads {

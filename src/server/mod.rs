@@ -31,6 +31,7 @@ use tokio::task::JoinSet;
 use crate::clock::Clock;
 use crate::config::{Config, ListenerName};
 use crate::runtime::broker::Broker;
+use crate::runtime::partitions::Pool;
 use crate::runtime::retention::SweepMessage;
 use crate::runtime::router::{OnBroken, Router};
 use crate::store::StoreError;
@@ -113,7 +114,7 @@ struct Threads {
     /// The coordinator's thread leaves its store here when it stops, so that shutdown can close it.
     store: Arc<Mutex<Option<Box<dyn CoordinatorStore>>>>,
     journal: [JoinHandle<()>; 2],
-    pool: JoinHandle<()>,
+    pools: [(Pool, JoinHandle<()>); 2],
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepMessage>,
     /// The cleaner and the scrubber.

@@ -64,8 +64,10 @@ impl Threads {
         join(self.coordinator)?;
         partitions.commits().close();
         self.journal.into_iter().try_for_each(join)?;
-        partitions.close();
-        join(self.pool)?;
+        for (pool, thread) in self.pools {
+            partitions.close(pool);
+            join(thread)?;
+        }
         let store = self.store.lock().take();
         match (store, is_idle, self.router.failure()) {
             (_, _, Some(why)) => Err(StartError(format!("storage failed: {why}"))),
@@ -85,7 +87,7 @@ impl Threads {
         self.router.abandon();
         drop(self.sweeps.send(SweepMessage::Stop));
         self.sleepers.iter().for_each(|(sender, _)| drop(sender.send(SweepMessage::Stop)));
-        self.router.partitions.close();
+        self.pools.iter().for_each(|(pool, _)| self.router.partitions.close(*pool));
         self.router.to_coordinator(CoordinatorMessage::Stop);
         self.router.partitions.commits().close();
     }

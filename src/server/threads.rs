@@ -14,6 +14,7 @@ use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::disk_space::SpaceMonitor;
 use crate::runtime::messages::CoordinatorMessage;
+use crate::runtime::partitions::Pool;
 use crate::runtime::retention::{self, SweepMessage};
 use crate::runtime::router::Router;
 use crate::runtime::scrubber::Scrubber;
@@ -25,6 +26,10 @@ use crate::store::space::Space;
 /// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
 /// from this many concurrent flushes.
 const PARTITION_THREADS: usize = 16;
+/// The allocator keeps memory for each thread, so the pool has at most one for this much of the memory limit.
+const BYTES_PER_THREAD: i64 = 16 << 20;
+/// Opening a partition keeps a core busy in the kernel, so more threads than this would crowd out commits.
+const FILE_THREADS: usize = 3;
 /// The polling interval of the disk space thread when a test controls the clock.
 const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
 
@@ -49,10 +54,14 @@ impl Threads {
             spawn("journal", |router| router.partitions.commits().run_writer(router))?,
             spawn("settle", |router| router.partitions.commits().run_settler())?,
         ];
-        let pool = {
+        let affordable = usize::try_from(config.memory.limit_bytes / BYTES_PER_THREAD).ok().filter(|count| *count > 0);
+        let threads = affordable.map_or(PARTITION_THREADS, |count| count.clamp(4, PARTITION_THREADS));
+        let run_pool = |name, pool, threads| {
             let router = Arc::clone(router);
-            thread("partitions", move || router.partitions.run_pool(&router, PARTITION_THREADS))?
+            thread(name, move || router.partitions.run_pool(pool, &router, threads)).map(|thread| (pool, thread))
         };
+        // They end in this order, because opening a partition may leave a turn to the other pool.
+        let pools = [run_pool("files", Pool::Files, FILE_THREADS)?, run_pool("partitions", Pool::Turns, threads)?];
         let (sweeps, messages) = channel();
         let sweeper = {
             let (clock, router, levels) = (clock.clone(), Arc::clone(router), config.broker_levels());
@@ -68,7 +77,7 @@ impl Threads {
             drop(woken.send(SweepMessage::Wake));
         }));
         let (router, sleepers) = (Arc::clone(router), Vec::new());
-        Ok(Self { router, coordinator, store, journal, pool, sweeper, sweeps, sleepers, space_monitor: None })
+        Ok(Self { router, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
     }
 
     /// Starts the cleaner and the scrubber.

@@ -95,6 +95,27 @@ fn the_producers_of_all_partitions_share_a_limit() {
 }
 
 #[test]
+fn markers_cannot_make_partitions_remember_producers_without_limit() {
+    let server = with_one_mib("state_bytes");
+    let mut client = server.connect();
+    assert_eq!((client.create_topic("t", 64), client.create_topic("unused", 1)), (0, 0));
+    let all: Vec<_> = (0..64).map(|index| ("t", index)).collect();
+    let mut abort = |number: usize, parts: &[(&str, i32)]| {
+        let id = long(number, 1);
+        let producer = client.owner(&id);
+        let code = client.add_partitions(&id, producer, parts)[0];
+        if code == 0 {
+            client.end_txn_surely(&id, producer, false);
+        }
+        code
+    };
+    let refused = (0..40).map(|number| (number, abort(number, &all))).find(|(_, code)| *code != 0);
+    assert!(matches!(refused, Some((20..=22, POLICY_VIOLATION))), "{refused:?}");
+    assert_eq!(abort(0, &all), 0, "a known producer goes on");
+    assert_eq!(abort(99, &[("unused", 0)]), 0, "every partition takes a first one");
+}
+
+#[test]
 fn declarations_and_new_members_pass_when_stored_topics_exceed_the_limit() {
     let server = serve_among(&["memory.state_bytes=1048576", "create_topics=t:300"], &[]);
     let mut client = server.connect();
@@ -144,7 +165,7 @@ fn a_response_that_is_a_product_ends_at_the_limit() {
 #[test]
 fn a_request_that_would_outgrow_the_memory_closes_its_connection() {
     let server = with_one_mib("decoding_bytes");
-    for (count, bytes, fits) in [(3_000, 1, true), (3_400, 1, false), (40, 30_000, true), (50, 30_000, false)] {
+    for (count, bytes, fits) in [(1_500, 1, true), (1_700, 1, false), (20, 30_000, true), (25, 30_000, false)] {
         let request = DeleteTopicsRequest::default()
             .with_topic_names((0..count).map(|number| text(&long(number, bytes)).into()).collect());
         let results = server.connect().try_call(5, &request).map(|response| response.responses.len());

@@ -7,7 +7,7 @@ use crate::host::Host;
 use crate::raw::text;
 
 /// Nearly the most entries that a request may have.
-const AT_ONCE: usize = 6_000;
+const AT_ONCE: usize = 3_000;
 
 pub(super) fn topics(host: &Host, name_bytes: usize) {
     until_refused(host, 1, |client, _| {
@@ -58,7 +58,7 @@ pub(super) fn group_configs(host: &Host) {
 }
 
 pub(super) fn acls(host: &Host, name_bytes: usize) {
-    let count = AT_ONCE.min((4 << 20) / (2 * name_bytes + 500));
+    let count = AT_ONCE.min((2 << 20) / (2 * name_bytes + 500));
     until_refused(host, 1, |client, round| {
         let acl = |number| {
             let principal = format!("User:{}", name(number, name_bytes.saturating_sub(5)));
@@ -82,7 +82,7 @@ pub(super) fn users(host: &Host) {
                 .with_salted_password(vec![1; 32].into())
         };
         let request =
-            AlterUserScramCredentialsRequest::default().with_upsertions((round * 600..).take(600).map(user).collect());
+            AlterUserScramCredentialsRequest::default().with_upsertions((round * 300..).take(300).map(user).collect());
         first_error(client.call(0, &request).results.iter().map(|one| one.error_code))
     });
 }
@@ -97,8 +97,7 @@ pub(super) fn quotas(host: &Host) {
             let rate = OpData::default().with_key(text("producer_byte_rate")).with_value(1e6);
             EntryData::default().with_entity(vec![part("user"), part("client-id")]).with_ops(vec![rate])
         };
-        let request =
-            AlterClientQuotasRequest::default().with_entries((round * 1_500..).take(1_500).map(entry).collect());
+        let request = AlterClientQuotasRequest::default().with_entries((round * 600..).take(600).map(entry).collect());
         first_error(client.call(1, &request).entries.iter().map(|one| one.error_code))
     });
 }

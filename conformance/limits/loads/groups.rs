@@ -85,7 +85,7 @@ pub(super) fn consumers(host: &Host) {
 
 pub(super) fn subscriptions(host: &Host) {
     until_refused(host, 4, |client, number| {
-        client.call(1, &joining(0, number, (number..).take(10_000).map(|topic| name(topic, 90)))).error_code
+        client.call(1, &joining(0, number, (number..).take(5_000).map(|topic| name(topic, 90)))).error_code
     });
 }
 

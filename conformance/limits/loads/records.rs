@@ -26,6 +26,19 @@ pub(super) fn transactions(host: &Host) {
     });
 }
 
+pub(super) fn markers(host: &Host) {
+    let (topic, _, count) = &topics(host, 100)[0];
+    let parts: Vec<(&str, i32)> = (0..*count).map(|index| (topic.as_str(), index)).collect();
+    until_refused(host, 1, |client, number| {
+        let (id, producer) = (name(number, 0), client.owner(&name(number, 0)));
+        let code = first_error(client.add_partitions(&id, producer, &parts));
+        if code == 0 {
+            client.end_txn_surely(&id, producer, false);
+        }
+        code
+    });
+}
+
 pub(super) fn staged_offsets(host: &Host) {
     use txn_offset_commit_request::{
         TxnOffsetCommitRequestPartition as Partition, TxnOffsetCommitRequestTopic as Topic,

@@ -68,8 +68,18 @@ pub struct Catalog {
     flattened: SharedMap<TopicName, TopicName>,
     /// The names that are not all in lower case, by [`names::case_key`].
     capitalized: SharedMap<TopicName, TopicName>,
-    /// The sum of [`TopicSettings::bytes`].
-    config_bytes: usize,
+    /// The sum of [`text_bytes`].
+    text_bytes: usize,
+}
+
+/// Estimates the memory of a topic's name, which is part of every path that an open partition keeps.
+pub fn name_bytes(name: &str, partitions: usize) -> usize {
+    name.len().saturating_mul(8).saturating_mul(partitions)
+}
+
+/// Estimates the memory of a topic's name and configs.
+fn text_bytes(topic: &Topic) -> usize {
+    name_bytes(topic.name.as_str(), topic.parts.len()).saturating_add(topic.settings.bytes())
 }
 
 impl Catalog {
@@ -115,8 +125,8 @@ impl Catalog {
         self.parts.len()
     }
 
-    pub fn config_bytes(&self) -> usize {
-        self.config_bytes
+    pub fn text_bytes(&self) -> usize {
+        self.text_bytes
     }
 
     /// Returns a catalog with `topic` added. It replaces any topic with the same name or id, including its partitions.
@@ -162,8 +172,8 @@ impl Catalog {
         if let Some(key) = names::case_key(topic.name.as_str()) {
             self.capitalized.insert(TopicName::from(key), topic.name.clone());
         }
-        let replaced = self.by_name.get(&topic.name).map_or(0, |old| old.settings.bytes());
-        self.config_bytes = self.config_bytes.saturating_sub(replaced).saturating_add(topic.settings.bytes());
+        let replaced = self.by_name.get(&topic.name).map_or(0, |old| text_bytes(old));
+        self.text_bytes = self.text_bytes.saturating_sub(replaced).saturating_add(text_bytes(&topic));
         self.by_id.insert(topic.id, Arc::clone(&topic));
         self.by_name.insert(topic.name.clone(), topic);
     }
@@ -177,7 +187,7 @@ impl Catalog {
     }
 
     fn drop_topic(&mut self, topic: &Topic) {
-        self.config_bytes = self.config_bytes.saturating_sub(topic.settings.bytes());
+        self.text_bytes = self.text_bytes.saturating_sub(text_bytes(topic));
         self.by_name.remove(&topic.name);
         self.by_id.remove(&topic.id);
         for part in &topic.parts {

@@ -9,7 +9,7 @@ use super::rows::{RowKey, RowValue};
 use crate::engine::Refusal;
 use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
 
-/// Comparisons that one DeleteAcls may take beyond one for each ACL. Transactions wait while they are made.
+/// Comparisons that one DeleteAcls may take beyond one for each ACL.
 const EXTRA_COMPARISONS: usize = 5_000_000;
 /// Matches that one DeleteAcls may report beyond one for each ACL. Overlapping filters multiply the response.
 const EXTRA_MATCHES: usize = 10_000;
@@ -48,18 +48,15 @@ impl CoordinatorState {
         Ok(true)
     }
 
-    /// Deletes the ACLs that match, and lists each under every filter that matches it (S-875).
-    ///
-    /// # Errors
-    /// `PolicyViolation` if there are too many broad filters. Nothing is deleted then. A single filter always passes.
-    pub fn delete_acls(&mut self, filters: &[AclFilter]) -> Result<Vec<Vec<Acl>>, Refusal> {
-        let matched = select(self.access(), filters).ok_or(Refusal::PolicyViolation)?;
-        for acl in matched.iter().flatten() {
-            let acl = Arc::new(acl.clone());
+    /// Deletes an ACL and returns whether it existed.
+    pub fn delete_acl(&mut self, acl: &Acl) -> bool {
+        let acl = Arc::new(acl.clone());
+        let exists = self.access().contains(&acl);
+        if exists {
             self.access_mut().remove_acl(&acl);
             self.rows.put(RowKey::Acl(acl), None);
         }
-        Ok(matched)
+        exists
     }
 
     /// Applies all changes of one user, or none. `fresh_secret` is stored if there is no secret yet.
@@ -102,8 +99,9 @@ impl CoordinatorState {
     }
 }
 
-/// Returns the matches of each filter, or `None` if that takes too much time or memory.
-fn select(access: &Access, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
+/// Lists each ACL under every filter of a DeleteAcls that matches it (S-875). Returns `None` if there are too many broad
+/// filters. A single filter always passes.
+pub fn select_acls(access: &Access, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
     let mut comparisons_left = access.acl_count().saturating_add(EXTRA_COMPARISONS);
     let mut matches_left = access.acl_count().saturating_add(EXTRA_MATCHES);
     let one = |filter: &AclFilter| {

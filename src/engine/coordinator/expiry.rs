@@ -16,21 +16,22 @@ pub(super) enum Sweep {
 }
 
 impl CoordinatorState {
-    /// Begins or continues a sweep, and returns the transactional ids that it has removed.
+    /// Starts a sweep over, whether one is under way or not.
+    pub fn begin_sweep(&mut self) {
+        self.sweep = Sweep::Ids("".into());
+    }
+
+    /// Continues the sweep, if there is one, and returns the transactional ids that it has removed.
     pub fn sweep(&mut self, id_expiration_ms: i64, offset_retention_ms: i64, now: Now) -> Vec<TransactionalId> {
-        let ids =
-            if matches!(self.sweep, Sweep::Groups(_)) { Vec::new() } else { self.expire_ids(id_expiration_ms, now) };
+        let ids = match self.sweep {
+            Sweep::Finished => return Vec::new(),
+            Sweep::Ids(_) => self.expire_ids(id_expiration_ms, now),
+            Sweep::Groups(_) => Vec::new(),
+        };
         if !matches!(self.sweep, Sweep::Ids(_)) {
             self.expire_offsets(offset_retention_ms, now);
         }
         ids
-    }
-
-    /// Has a sweep visit all groups next.
-    pub(super) fn sweep_groups(&mut self) {
-        if !matches!(self.sweep, Sweep::Ids(_)) {
-            self.sweep = Sweep::Groups("".into());
-        }
     }
 
     pub fn is_sweeping(&self) -> bool {

@@ -5,7 +5,7 @@
 //! growth is ever refused, so state that is above the limit already keeps working.
 
 use super::{CoordinatorState, LimitKind, ReachedLimit};
-use crate::engine::catalog::{CatalogError, TopicSettings};
+use crate::engine::catalog::{CatalogError, TopicSettings, name_bytes};
 use crate::engine::group::AnyGroup;
 use crate::engine::txn::{ConsumerOffset, Txn};
 use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
@@ -114,7 +114,7 @@ impl CoordinatorState {
     pub fn state_bytes(&self, kind: StateKind) -> usize {
         match kind {
             StateKind::Topics => topic_bytes(self.catalog.len(), self.catalog.partition_count())
-                .saturating_add(self.catalog.config_bytes()),
+                .saturating_add(self.catalog.text_bytes()),
             StateKind::Access => self.access.bytes(),
             StateKind::Groups | StateKind::Offsets | StateKind::TransactionalIds | StateKind::OpenTransactions => {
                 self.usage.get(kind)
@@ -222,7 +222,10 @@ impl CoordinatorState {
     ) -> Result<(), CatalogError> {
         let before = self.catalog().topic(name).map(|topic| topic.settings.bytes());
         let more = configs.map_or(0, TopicSettings::bytes).saturating_sub(before.unwrap_or(0));
-        let bytes = topic_bytes(before.is_none().into(), usize::try_from(partitions).unwrap_or(0)).saturating_add(more);
+        let partitions = usize::try_from(partitions).unwrap_or(0);
+        let bytes = topic_bytes(before.is_none().into(), partitions)
+            .saturating_add(name_bytes(name, partitions))
+            .saturating_add(more);
         self.admit(StateKind::Topics, bytes, name)
             .map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })
     }

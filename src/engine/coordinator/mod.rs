@@ -3,7 +3,7 @@
 //! They form one state because their steps depend on each other. For example, checking a group's generation and staging
 //! its offset are one step, and deleting a topic removes its staged offsets in the same commit.
 
-mod access;
+pub mod access;
 pub mod admin_markers;
 pub mod clients;
 mod consumer_groups;

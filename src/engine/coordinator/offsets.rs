@@ -301,7 +301,7 @@ impl CoordinatorState {
     /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
     pub(in crate::engine) fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
         let from = if let Sweep::Groups(from) = std::mem::take(&mut self.sweep) { from } else { "".into() };
-        let ids = self.groups.range(from, |_| true).take(VISITS_PER_TURN.saturating_add(1)).map(|(id, _)| id.clone());
+        let ids = self.groups.committed_keys(from).take(VISITS_PER_TURN.saturating_add(1)).cloned();
         let mut visits = 0;
         for id in ids.collect::<Vec<_>>() {
             if visits >= VISITS_PER_TURN {

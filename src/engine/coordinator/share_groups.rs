@@ -132,11 +132,13 @@ impl CoordinatorState {
         windows.map(|(key, window)| (key.1, window))
     }
 
-    /// A partition that was deleted since the request looked it up gets no window.
+    /// A partition that was deleted since the request looked it up gets no window, and loses one that is left.
     pub(super) fn store_window(&mut self, key: OffsetKey, mut window: Window, now: Now) {
         if self.has_part(key.1) {
             self.rows.put(RowKey::Window(key.0.clone(), key.1), Some(RowValue::Window(window.store(now))));
             self.put_window(key, Some(window));
+        } else {
+            self.remove_window(key);
         }
     }
 

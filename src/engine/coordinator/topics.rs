@@ -67,7 +67,7 @@ impl CoordinatorState {
         let mut indexed = gone.iter().flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)));
         let mut keys: Vec<OffsetKey> = indexed.by_ref().take(VISITS_PER_TURN).chain(unindexed.cloned()).collect();
         if { indexed }.next().is_some() {
-            self.sweep_groups();
+            self.begin_sweep();
         }
         keys.iter().for_each(|key| self.remove_window(key.clone()));
         keys.retain(|key| self.offsets.get(key).is_some() || self.is_pending(key));

@@ -106,14 +106,15 @@ impl CoordinatorState {
     pub(in crate::engine) fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
         let from = if let Sweep::Ids(from) = &self.sweep { from.clone() } else { "".into() };
-        let mut rest = self.txns.range(from, |_| true);
+        let mut rest = self.txns.committed_keys(from);
         let idle: Vec<(TransactionalId, i64)> = (rest.by_ref().take(VISITS_PER_TURN))
+            .filter_map(|id| Some((id, self.txns.get(id)?)))
             .filter(|(id, txn)| {
                 txn.ongoing().is_none() && txn.updated_wall_ms <= oldest && self.completing.get(*id).is_none()
             })
             .map(|(id, txn)| (id.clone(), txn.producer.id))
             .collect();
-        self.sweep = { rest }.next().map_or(Sweep::Finished, |(id, _)| Sweep::Ids(id.clone()));
+        self.sweep = { rest }.next().map_or(Sweep::Finished, |id| Sweep::Ids(id.clone()));
         for (id, producer_id) in &idle {
             self.owners.remove(*producer_id);
             self.txns.remove(id.clone());

@@ -182,7 +182,7 @@ impl GroupStep {
     fn expire_sessions(&mut self, now: Now) {
         let group = &mut self.next;
         let [gone, unused] =
-            [&group.sessions, &group.pending].map(|all| all.due(now.mono_ms).cloned().collect::<Vec<_>>());
+            [&group.sessions, &*group.pending].map(|all| all.due(now.mono_ms).cloned().collect::<Vec<_>>());
         unused.iter().for_each(|id| group.pending.remove(id));
         for id in &gone {
             self.remove(id, DepartureReason::SessionTimedOut, now);

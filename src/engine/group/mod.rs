@@ -78,12 +78,12 @@ pub struct Group {
     /// When the three newest generations began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
     protocol_type: Option<Arc<str>>,
-    roster: Roster,
+    roster: Box<Roster>,
     /// When each member's session expires, in monotonic milliseconds. It has exactly the roster's ids, and pauses
     /// those for which [`Self::is_session_paused`] holds.
     sessions: Deadlines,
     /// The ids that were issued with MEMBER_ID_REQUIRED and not used yet, with their expiry times (G-412).
-    pending: Deadlines,
+    pending: Box<Deadlines>,
     state: State,
     row: Arc<GroupRow>,
     /// The memory of the members in `row`, which outlive the roster's during a rebalance.
@@ -188,9 +188,9 @@ impl Group {
             generation: 0,
             rebalances: [None; 3],
             protocol_type: None,
-            roster: Roster::default(),
+            roster: Box::default(),
             sessions: Deadlines::default(),
-            pending: Deadlines::default(),
+            pending: Box::default(),
             state: State::Empty { since_ms: now.wall_ms },
             row: Arc::new(row),
             row_bytes: 0,
@@ -242,7 +242,7 @@ impl Group {
         match &row.state {
             RowState::Empty { since_ms } => group.state = State::Empty { since_ms: *since_ms },
             RowState::Stable { leader, protocol, members } => {
-                group.roster = Roster::of(members);
+                *group.roster = Roster::of(members);
                 group.row_bytes = group.roster.bytes();
                 let elected = Elected { leader: leader.clone(), protocol: Arc::clone(protocol) };
                 group.state = State::Stable(Stable { elected, barrier: SyncBarrier::default() });

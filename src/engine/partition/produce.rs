@@ -180,6 +180,11 @@ impl Partition {
         Ok(())
     }
 
+    /// Whether the partition remembers producers, and not this one.
+    pub fn knows_only_others(&self, producer: Producer) -> bool {
+        !self.producers.is_empty() && !self.producers.contains_key(&producer.id)
+    }
+
     /// Whether `max_ids` producers or more are known. 0 means no limit.
     pub fn is_at_limit(&self, max_ids: usize) -> bool {
         max_ids > 0 && self.producers.len() >= max_ids

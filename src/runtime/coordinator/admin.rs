@@ -200,11 +200,11 @@ impl Coordinator {
         let mut audit = |change| effects.emit(Event::AccessChanged { by: by.clone(), change });
         let reply = match change {
             AccessChange::CreateAcls(acls) => self.create_acls(acls, audit),
-            AccessChange::DeleteAcls(filters) => {
-                let matched = self.state.delete_acls(filters);
-                let deleted: BTreeSet<&Acl> = matched.iter().flatten().flatten().collect_btree();
-                deleted.into_iter().for_each(|acl| audit(format!("ACL deleted: {acl}")));
-                matched.map_or_else(Reply::Refused, Reply::AclsDeleted)
+            AccessChange::DeleteAcls(acls) => {
+                acls.iter()
+                    .filter(|acl| self.state.delete_acl(acl))
+                    .for_each(|acl| audit(format!("ACL deleted: {acl}")));
+                Reply::Done
             }
             AccessChange::AlterCredentials(changes, secret) => self.alter_users(changes, *secret, audit),
             AccessChange::AlterQuotas { changes, validate_only } => self.alter_quotas(changes, *validate_only, audit),

@@ -403,6 +403,9 @@ impl Coordinator {
         if now.mono_ms >= self.next_upkeep_mono_ms {
             self.next_upkeep_mono_ms =
                 now.mono_ms.saturating_add(self.settings.config.groups.offsets_retention_check_interval_ms);
+            if !self.state.is_sweeping() {
+                self.state.begin_sweep();
+            }
             steps.push(Step::Upkeep);
         }
         if !self.completed.is_empty() {

@@ -8,7 +8,7 @@ mod compact;
 pub mod lifecycle;
 pub mod load;
 pub mod ownerless;
-mod producer_count;
+pub mod producer_count;
 pub mod published;
 mod traffic;
 mod trim;
@@ -186,6 +186,10 @@ impl PartitionOwner {
 
     pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
         self.engine.has_open_grant(header, txn)
+    }
+
+    pub fn knows_only_others(&self, producer: crate::engine::Producer) -> bool {
+        self.engine.knows_only_others(producer)
     }
 
     /// Returns the log end in memory, which may not be on disk yet.

@@ -6,6 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// A producer's entry in one partition, with its share of a snapshot.
 const PRODUCER_BYTES: usize = 1 << 10;
 
+/// Whether the total leaves no room for more transactional producers. They may go a quarter beyond the limit, so that
+/// idempotent ones cannot shut them out.
+pub fn excludes_transactions(total: &AtomicUsize, state_bytes: usize) -> bool {
+    total.load(Ordering::Relaxed).saturating_mul(PRODUCER_BYTES) >= state_bytes.saturating_add(state_bytes / 4)
+}
+
 /// One partition's part of the total, which it gives back when it is dropped.
 pub(super) struct ProducerCount {
     total: Arc<AtomicUsize>,

@@ -116,6 +116,10 @@ impl SharedPartition {
         self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
+    pub fn is_unloaded(&self) -> bool {
+        self.published.borrow().availability == Availability::Unloaded
+    }
+
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.published.subscribe()
     }

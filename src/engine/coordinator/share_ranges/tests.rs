@@ -20,7 +20,8 @@ fn acquire(state: &mut CoordinatorState, group: &str, parts: &[PartitionId]) -> 
         acks: Vec::new(),
     };
     let ticket = state.share_request(&open, &mut turn).unwrap().ticket;
-    let offer = Offer { covered: 0..4_000, batches: (0..4_000).step_by(2).map(|at| at..at + 1).collect() };
+    let offer =
+        Offer { covered: 0..4_000, batches: (0..4_000).step_by(2).map(|at: i64| at..at.saturating_add(1)).collect() };
     let offers: Vec<_> = parts.iter().map(|part| (*part, offer.clone())).collect();
     let acquired = state.acquire(&ticket, &offers, Allowance::of(i32::MAX, true), &mut turn);
     state.commit();

@@ -5,6 +5,7 @@ use crate::engine::Refusal::{self, DuplicateResource, PolicyViolation, ResourceN
 use crate::engine::access::ScramMechanism::{self, Sha256, Sha512};
 use crate::engine::access::tests::{acl, credential};
 use crate::engine::access::{AclFilter, CredentialChange, SaltSecret};
+use crate::engine::coordinator::access::select_acls;
 
 /// Each change has the iterations of its new credential, or `None` for a deletion.
 fn alter(
@@ -61,23 +62,23 @@ fn an_existing_acl_passes_the_limit_without_a_write_and_survives_a_reset() {
     assert_eq!(coordinator.create_acl(&one), Ok(false));
     coordinator.reset();
     assert!(coordinator.rows().is_empty() && coordinator.access().contains(&one));
-    coordinator.delete_acls(&[AclFilter::default()]).unwrap();
+    for acl in select_acls(coordinator.access(), &[AclFilter::default()]).unwrap().concat() {
+        assert!(coordinator.delete_acl(&acl) && !coordinator.delete_acl(&acl));
+    }
     assert_eq!(coordinator.create_acl(&two), Ok(true));
 }
 
 #[test]
-fn too_many_broad_filters_delete_nothing_and_exact_ones_pass() {
+fn too_many_broad_filters_are_refused_and_exact_ones_pass() {
     let acls: Vec<_> = (0..3_000).map(|n| acl(&format!("allow u{n} Read topic t"))).collect();
-    let mut coordinator =
+    let coordinator =
         CoordinatorState::load(LoadedRows { acls: acls.clone(), ..LoadedRows::default() }, &settings(), now(0));
     let unmatched = AclFilter { name: Some("other".into()), ..AclFilter::default() };
     for filters in [vec![AclFilter::default(); 5], vec![unmatched; 2_000]] {
-        assert_eq!(coordinator.delete_acls(&filters), Err(PolicyViolation));
-        assert!(coordinator.rows().is_empty());
+        assert_eq!(select_acls(coordinator.access(), &filters), None);
     }
     let exact: Vec<_> = acls.iter().map(AclFilter::exactly).collect();
-    assert_eq!(coordinator.delete_acls(&exact).unwrap().concat(), acls);
-    assert_eq!(coordinator.access().acl_count(), 0);
+    assert_eq!(select_acls(coordinator.access(), &exact).unwrap().concat(), acls);
 }
 
 #[test]

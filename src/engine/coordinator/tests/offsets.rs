@@ -243,15 +243,14 @@ fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
         if is_deleted {
             bench.delete("t");
             assert!(bench.coordinator.is_sweeping() && bench.coordinator.visible_offsets(None, 1).is_empty());
+        } else {
+            bench.coordinator.begin_sweep();
         }
         let (state, retention_ms) = (&mut bench.coordinator, if is_deleted { i64::MAX } else { 0 });
-        loop {
+        while state.is_sweeping() {
             state.sweep(0, retention_ms, now(1));
             assert!(state.rows().len() <= 3_000, "{} rows in one turn", state.rows().len());
             state.commit();
-            if !state.is_sweeping() {
-                break;
-            }
         }
         assert_eq!(
             memory::StateKind::ALL.map(|kind| state.state_bytes(kind))[1..],

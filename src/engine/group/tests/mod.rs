@@ -300,7 +300,7 @@ fn check_invariants(group: &Group) {
     assert!(group.pending.iter().all(|(id, _)| !ids.contains(id)), "a pending member");
     let running: BTreeSet<&MemberId> = group.sessions.iter().map(|(id, _)| id).collect();
     assert!(running.into_iter().eq(ids.iter().filter(|id| !group.is_session_paused(id))), "the paused sessions");
-    assert_eq!(Roster::of(&group.roster.shared()), group.roster, "the roster's indexes");
+    assert_eq!(Roster::of(&group.roster.shared()), *group.roster, "the roster's indexes");
     let statics = group.roster.iter().filter_map(|m| m.instance.clone().map(|i| (i, m.id.clone())));
     for (i, id) in statics {
         assert_eq!(group.roster.holder(&i), Some(&id));

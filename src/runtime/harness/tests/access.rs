@@ -1,8 +1,8 @@
 //! When a change of ACLs is published and acknowledged, and how a crash or a full disk affects it.
 
 use crate::engine::Refusal;
+use crate::engine::access::Principal;
 use crate::engine::access::tests::acl;
-use crate::engine::access::{AclFilter, Principal};
 use crate::runtime::access::AccessChange;
 use crate::runtime::coordinator::FlushLevel;
 use crate::runtime::harness::Harness;
@@ -43,7 +43,8 @@ fn a_change_is_flushed_then_published_then_answered() {
 #[test]
 fn a_change_needs_the_disk_whatever_the_durability() {
     let mut harness = Harness::new(HarnessOptions::default());
-    let delete = Command::ChangeAccess(Principal::operator(), AccessChange::DeleteAcls(vec![AclFilter::default()]));
+    let delete =
+        Command::ChangeAccess(Principal::operator(), AccessChange::DeleteAcls(vec![acl("deny a Read topic t")]));
     for (command, needs) in
         [(create(&["t"]), FlushLevel::Disk), (delete.clone(), FlushLevel::Disk), (delete, FlushLevel::Configured)]
     {
