@@ -14,7 +14,7 @@ const SETTINGS: [&str; 7] = [
     "acl.enabled=true",
     "acl.super_users=User:ANONYMOUS",
     "groups.consumer_session_timeout_ms=600000",
-    "groups.initial_rebalance_delay_ms=0",
+    "groups.initial_rebalance_delay_ms=1000",
     "topics.compaction_check_interval_ms=50",
     // The smallest map, so that both numbers of keys exceed it.
     "memory.compaction_bytes=1048576",

@@ -171,7 +171,8 @@ pub(super) fn share_groups(server: &Server, count: usize) -> Measured<'_> {
                 ];
                 let fetched = client
                     .call(1, &request.clone().with_share_session_epoch(epoch).with_max_records(1).with_topics(topics));
-                assert_eq!(fetched.responses[0].partitions[0].acquired_records[0].first_offset, i64::from(epoch));
+                let first = fetched.responses[0].partitions[0].acquired_records.first().map(|run| run.first_offset);
+                assert_eq!(first, Some(epoch.into()), "{group}: {fetched:?}");
             }
         }
     })

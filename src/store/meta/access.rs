@@ -5,8 +5,10 @@
 
 use std::path::Path;
 
+use rusqlite::types::ValueRef::{self, Integer};
 use rusqlite::{Connection, Row, params};
 
+use super::checksum::{Checksum, SCHEMA, Selection};
 use super::{Meta, sql_error};
 use crate::engine::access::{
     Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
@@ -25,7 +27,12 @@ const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
 
 /// Writes the ACLs and credentials among `rows` inside the caller's transaction.
-pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<(), rusqlite::Error> {
+pub(super) fn write(
+    db: &Connection,
+    disk: &dyn Disk,
+    rows: &Rows,
+    checksum: &mut Checksum,
+) -> Result<(), rusqlite::Error> {
     let is_secret = |key: &RowKey| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret);
     if !rows.changes().any(|(key, _)| is_secret(key) || matches!(key, RowKey::Acl(_))) {
         return Ok(());
@@ -33,23 +40,27 @@ pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<(),
     if rows.changes().any(|(key, _)| is_secret(key)) {
         make_private(disk);
     }
-    db.execute_batch(TABLES)?;
-    for change in rows.changes() {
-        match change {
-            (RowKey::Acl(acl), Some(_)) => insert_acl(db, acl),
-            (RowKey::Acl(acl), None) => delete_acl(db, acl),
-            (RowKey::Credential(user, mechanism), Some(RowValue::Credential(credential))) => {
-                upsert_credential(db, user, *mechanism, credential)
-            }
-            (RowKey::Credential(user, mechanism), None) => {
-                db.execute("DELETE FROM credential WHERE user = ?1 AND mechanism = ?2", params![user, mechanism.code()])
-            }
-            (RowKey::SaltSecret, Some(RowValue::SaltSecret(secret))) => {
-                db.execute("INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)", [secret.0])
-            }
-            (RowKey::SaltSecret, None) => db.execute("DELETE FROM salt_secret", []),
-            _ => Ok(0),
-        }?;
+    checksum.change_tables(db, &[SCHEMA], || db.execute_batch(TABLES))?;
+    for (key, value) in rows.changes() {
+        if let RowKey::Acl(acl) = key {
+            write_acl(db, acl, value.is_some(), checksum)?;
+        } else if let RowKey::Credential(user, mechanism) = key {
+            let (query, key) = ("SELECT * FROM credential WHERE user = ?1", &[user.as_str().into()]);
+            checksum.change_rows(db, Selection { table: "credential", query, key }, &|| match value {
+                Some(RowValue::Credential(credential)) => upsert_credential(db, user, *mechanism, credential),
+                Some(_) | None => db.execute(
+                    "DELETE FROM credential WHERE user = ?1 AND mechanism = ?2",
+                    params![user, mechanism.code()],
+                ),
+            })?;
+        } else if *key == RowKey::SaltSecret {
+            checksum.change_tables(db, &["salt_secret"], || match value {
+                Some(RowValue::SaltSecret(secret)) => {
+                    db.execute("INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)", [secret.0])
+                }
+                Some(_) | None => db.execute("DELETE FROM salt_secret", []),
+            })?;
+        }
     }
     Ok(())
 }
@@ -64,20 +75,26 @@ fn make_private(disk: &dyn Disk) {
     }
 }
 
-fn insert_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
-    execute_with(db, "INSERT OR REPLACE INTO acl VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)", acl)
+macro_rules! of_one_acl {
+    ($verb:literal) => {
+        concat!(
+            $verb,
+            " FROM acl WHERE resource_type = ?1 AND pattern = ?2 AND name = ?3 AND principal = ?4 AND host = ?5",
+            " AND operation = ?6 AND permission = ?7"
+        )
+    };
 }
 
-fn delete_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
-    let sql = "DELETE FROM acl WHERE resource_type = ?1 AND pattern = ?2 AND name = ?3 AND principal = ?4 AND host = ?5
-               AND operation = ?6 AND permission = ?7";
-    execute_with(db, sql, acl)
-}
-
-fn execute_with(db: &Connection, sql: &str, acl: &Acl) -> Result<usize, rusqlite::Error> {
+fn write_acl(db: &Connection, acl: &Acl, exists: bool, checksum: &mut Checksum) -> Result<(), rusqlite::Error> {
     let Acl { resource_type, pattern, name, principal, host, operation, permission } = acl;
-    let columns = (resource_type.code(), pattern.code(), name, principal, host, operation.code(), permission.code());
-    db.prepare_cached(sql)?.execute(columns)
+    let [resource_type, pattern, operation, permission] =
+        [resource_type.code(), pattern.code(), operation.code(), permission.code()].map(|code| Integer(code.into()));
+    let [name, principal, host] = [name, principal, host].map(|text| ValueRef::from(text.as_str()));
+    let key = [resource_type, pattern, name, principal, host, operation, permission];
+    let sql =
+        if exists { "INSERT OR REPLACE INTO acl VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)" } else { of_one_acl!("DELETE") };
+    let change = || db.prepare_cached(sql)?.execute(key.map(rusqlite::types::ToSqlOutput::Borrowed));
+    checksum.change_rows(db, Selection { table: "acl", query: of_one_acl!("SELECT *"), key: &key }, &change)
 }
 
 fn upsert_credential(

@@ -98,7 +98,19 @@ impl Checksum {
         self.sum = self.sum.wrapping_add(value_of(table, row));
     }
 
-    /// Runs a change that affects only these tables, which it may create.
+    /// Runs a change that affects only these rows.
+    pub(super) fn change_rows(
+        &mut self,
+        db: &Connection,
+        rows: Selection<'_>,
+        change: &dyn Fn() -> Result<usize, Error>,
+    ) -> Result<(), Error> {
+        self.subtract_stored(db, rows)?;
+        change()?;
+        sum_of(db, rows).map(|sum| self.sum = self.sum.wrapping_add(sum))
+    }
+
+    /// Runs a change that affects only these tables, which it may create. It reads them twice, so they must be small.
     pub(super) fn change_tables<T>(
         &mut self,
         db: &Connection,

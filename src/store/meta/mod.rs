@@ -26,7 +26,6 @@ use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::JournalRow;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -36,7 +35,6 @@ use rusqlite::Connection;
 use super::disk::{Disk, File, write_and_sync};
 use super::space::Space;
 use super::this_boot::ThisBoot;
-use crate::engine::CollectBTree;
 use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 
@@ -141,11 +139,11 @@ impl Meta {
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
         let mut checksum = self.checksum.of_next_commit();
-        let unjournaled = unjournaled_tables(rows);
-        if !unjournaled.is_empty() {
-            checksum.change_tables(&self.db, &unjournaled, || {
-                access::write(&self.db, &*self.disk, rows)?;
-                quotas::write(&self.db, rows)?;
+        let is_journaled = rows.changes().all(|(key, _)| is_journaled(key));
+        if !is_journaled {
+            access::write(&self.db, &*self.disk, rows, &mut checksum)?;
+            quotas::write(&self.db, rows, &mut checksum)?;
+            checksum.change_tables(&self.db, &[SCHEMA, "client_metrics", "boot"], || {
                 subscriptions::write(&self.db, rows)?;
                 boot::write_epoch(&self.db, rows)
             })?;
@@ -155,7 +153,7 @@ impl Meta {
         checksum.store(&self.db)?;
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
         (self.checksum, self.journal) = (checksum, journal);
-        self.redo = (journal.is_some() && unjournaled.is_empty()).then_some(commit);
+        self.redo = (journal.is_some() && is_journaled).then_some(commit);
         Ok(())
     }
 }
@@ -230,15 +228,15 @@ impl CoordinatorStore for Meta {
     }
 }
 
-/// Returns the tables of those rows that `redo.rs` does not write. The first row of such a table may create it.
-fn unjournaled_tables(rows: &Rows) -> Vec<&'static str> {
-    let table = |key: &RowKey| match key {
-        RowKey::Acl(_) => Some("acl"),
-        RowKey::Credential(..) => Some("credential"),
-        RowKey::SaltSecret => Some("salt_secret"),
-        RowKey::Quota(_) => Some("quota"),
-        RowKey::Subscription(_) => Some("client_metrics"),
-        RowKey::LeaderEpoch => Some("boot"),
+/// Whether `redo.rs` writes the row.
+fn is_journaled(key: &RowKey) -> bool {
+    match key {
+        RowKey::Acl(_)
+        | RowKey::Credential(..)
+        | RowKey::SaltSecret
+        | RowKey::Quota(_)
+        | RowKey::Subscription(_)
+        | RowKey::LeaderEpoch => false,
         RowKey::IdCounters
         | RowKey::Topic(_)
         | RowKey::Part(_)
@@ -250,10 +248,8 @@ fn unjournaled_tables(rows: &Rows) -> Vec<&'static str> {
         | RowKey::Txn(_)
         | RowKey::Client(_)
         | RowKey::Pending(..)
-        | RowKey::PendingMarkers(_) => None,
-    };
-    let tables = rows.changes().filter_map(|(key, _)| table(key)).flat_map(|table| [table, SCHEMA]);
-    tables.collect_btree::<BTreeSet<_>>().into_iter().collect()
+        | RowKey::PendingMarkers(_) => true,
+    }
 }
 
 /// See [`CoordinatorStore::wal_bytes`].

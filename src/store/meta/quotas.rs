@@ -1,7 +1,9 @@
 //! The table of quotas. Like those in `access.rs`, it is created by the commit that first needs it.
 
+use rusqlite::types::ValueRef::Integer;
 use rusqlite::{Connection, Row, params};
 
+use super::checksum::{Checksum, SCHEMA, Selection};
 use super::{Meta, sql_error};
 use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::engine::quota::{Entity, Name, Rates};
@@ -13,18 +15,25 @@ const TABLE: &str = "
         PRIMARY KEY (user_kind, user, client_kind, client_id)) WITHOUT ROWID";
 
 /// Writes the quotas among `rows` inside the caller's transaction.
-pub(super) fn write(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
+pub(super) fn write(db: &Connection, rows: &Rows, checksum: &mut Checksum) -> Result<(), rusqlite::Error> {
+    if rows.changes().any(|(key, _)| matches!(key, RowKey::Quota(_))) {
+        checksum.change_tables(db, &[SCHEMA], || db.execute_batch(TABLE))?;
+    }
     for change in rows.changes() {
         let (RowKey::Quota(entity), value) = change else { continue };
-        db.execute_batch(TABLE)?;
         let ((user_kind, user), (client_kind, client_id)) = (columns(&entity.user), columns(&entity.client_id));
-        if let Some(RowValue::Quota(Rates { produce, fetch })) = value {
-            let mut put = db.prepare_cached("INSERT OR REPLACE INTO quota VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?;
-            put.execute(params![user_kind, user, client_kind, client_id, produce, fetch])?;
-        } else {
-            let sql = "DELETE FROM quota WHERE user_kind = ?1 AND user = ?2 AND client_kind = ?3 AND client_id = ?4";
-            db.prepare_cached(sql)?.execute(params![user_kind, user, client_kind, client_id])?;
-        }
+        let query = "SELECT * FROM quota WHERE user_kind = ?1 AND user = ?2 AND client_kind = ?3 AND client_id = ?4";
+        let key = &[Integer(user_kind.into()), user.into(), Integer(client_kind.into()), client_id.into()];
+        checksum.change_rows(db, Selection { table: "quota", query, key }, &|| {
+            if let Some(RowValue::Quota(Rates { produce, fetch })) = value {
+                let mut put = db.prepare_cached("INSERT OR REPLACE INTO quota VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?;
+                put.execute(params![user_kind, user, client_kind, client_id, produce, fetch])
+            } else {
+                let sql =
+                    "DELETE FROM quota WHERE user_kind = ?1 AND user = ?2 AND client_kind = ?3 AND client_id = ?4";
+                db.prepare_cached(sql)?.execute(params![user_kind, user, client_kind, client_id])
+            }
+        })?;
     }
     Ok(())
 }
