@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use kafka_protocol::messages::MetadataRequest;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
@@ -97,7 +98,7 @@ impl Host {
 
     /// Returns the ids of the topics of the load.
     pub(crate) fn topic_ids(&self) -> Vec<[u8; 16]> {
-        let topics = self.connect().metadata(None, false).topics.into_iter();
+        let topics = self.connect().call(12, &MetadataRequest::default().with_topics(None)).topics.into_iter();
         topics
             .filter(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() != WITNESS))
             .map(|topic| topic.topic_id.into_bytes())

@@ -6,6 +6,8 @@ mod records;
 
 use std::sync::atomic::{AtomicI16, AtomicUsize, Ordering};
 
+use kafka_protocol::messages::MetadataRequest;
+
 use crate::host::Host;
 use crate::raw::Client;
 
@@ -136,7 +138,7 @@ fn topics(host: &Host, partitions: i32) -> Vec<Topic> {
     if host.topic_ids().is_empty() {
         assert_eq!(client.create_topic(&name(0, 0), partitions), 0);
     }
-    let all = client.metadata(None, false).topics.into_iter();
+    let all = client.call(12, &MetadataRequest::default().with_topics(None)).topics.into_iter();
     let all = all
         .map(|topic| (topic.name.unwrap().to_string(), topic.topic_id, i32::try_from(topic.partitions.len()).unwrap()));
     all.filter(|(name, ..)| name.starts_with('n')).collect()

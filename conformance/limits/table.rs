@@ -37,7 +37,7 @@ pub(crate) const fn row(api: Api) -> Row {
         Api::CreatePartitions | Api::ElectLeaders | Api::AlterPartitionReassignments | Api::AlterReplicaLogDirs => {
             on(&[&[Partitions]])
         }
-        Api::DeleteTopics => on(&[&[Topics, Offsets], &[Partitions, Offsets]]),
+        Api::DeleteTopics => Row { version: Some(5), ..on(&[&[Topics, Offsets], &[Partitions, Offsets]]) },
         Api::DescribeTopicPartitions | Api::ListConfigResources => on(&[&[LongTopics, GroupConfigs]]),
         Api::DescribeConfigs => with(TOPIC, &[&[Topics], &[Configs]]),
         Api::AlterConfigs => with(TOPIC, &[&[Topics]]),

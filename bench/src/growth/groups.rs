@@ -154,7 +154,8 @@ pub(super) fn share_groups(server: &Server, count: usize) -> Measured<'_> {
     let mut client = server.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     all_right((0..10).map(|_| client.produce("t", 0, None, &Batch::plain(1)).code));
-    let topic = FetchTopic::default().with_topic_id(client.metadata(None, false).topics[0].topic_id);
+    let topic = FetchTopic::default()
+        .with_topic_id(client.call(12, &MetadataRequest::default().with_topics(None)).topics[0].topic_id);
     Box::new(move || {
         for group in names(count) {
             assert_eq!(client.alter_keys((32, &group), &[("share.auto.offset.reset", 0, Some("earliest"))]), 0);

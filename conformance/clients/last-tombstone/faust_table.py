@@ -10,6 +10,9 @@ application = faust.App(
     datadir=sys.argv[2],
     topic_partitions=1,
     web_enabled=False,
+    # Faust creates topics with a version of CreateTopics that Kafka 4 has removed.
+    topic_allow_declare=False,
+    topic_disable_leader=True,
     broker_commit_interval=0.2,
     stream_recovery_delay=0.5,
 )

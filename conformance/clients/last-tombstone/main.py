@@ -13,7 +13,12 @@ from frameworks.process import Process
 from frameworks.scenarios import CACHE, WAIT_S, WORK, play, same, until
 
 HERE = Path(__file__).parent
-SHORTEST = {"delete.retention.ms": "0", "max.compaction.lag.ms": "1", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
+SHORTEST = {
+    "delete.retention.ms": "0",
+    "max.compaction.lag.ms": "1",
+    "segment.ms": "1",
+    "min.cleanable.dirty.ratio": "0",
+}
 
 broker = Broker()
 
@@ -58,6 +63,12 @@ def quix() -> str:
     return restores("quix")
 
 
+def faust() -> str:
+    broker.create("faust-table-changelog", 1)
+    broker.configure("faust-table-changelog", {"cleanup.policy": "compact"})
+    return restores("faust")
+
+
 def kafka_go() -> str:
     offsets = subprocess.check_output([CACHE / "reader", broker.address, changelog("quix")], text=True).split()
     same("the delivered offsets", ["4", "5"], offsets)
@@ -67,5 +78,5 @@ def kafka_go() -> str:
 KAFKA_GO = re.search(r"kafka-go v(\S+)", (HERE / "reader" / "go.mod").read_text())[1]
 play(
     f"quixstreams {version('quixstreams')} faust-streaming {version('faust-streaming')} kafka-go {KAFKA_GO}",
-    {"quix": quix, "kafka-go": kafka_go, "faust": lambda: restores("faust")},
+    {"quix": quix, "kafka-go": kafka_go, "faust": faust},
 )
