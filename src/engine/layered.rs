@@ -5,6 +5,7 @@
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 #[derive(Debug, Clone)]
 pub struct Layered<K, V> {
@@ -42,6 +43,17 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         match self.uncommitted.get(key) {
             Some(row) => row.as_ref(),
             None => self.base.get(key),
+        }
+    }
+
+    /// Copies the row only on its first change in a turn.
+    pub fn get_mut(&mut self, key: K) -> Option<&mut V> {
+        match self.uncommitted.entry(key) {
+            Entry::Occupied(entry) => entry.into_mut().as_mut(),
+            Entry::Vacant(entry) => {
+                let row = self.base.get(entry.key())?.clone();
+                entry.insert(Some(row)).as_mut()
+            }
         }
     }
 

@@ -376,12 +376,11 @@ impl CoordinatorState {
     /// Records a marker's progress. The state moves only forward, or back to `Due` for a retry. It is not stored, so
     /// every marker is due again after a crash.
     pub fn set_marker_state(&mut self, decision_id: u64, part: PartitionId, state: MarkerState) {
-        let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return };
+        let Some(decision) = self.pending_markers.get_mut(decision_id) else { return };
         let Some(entry) = decision.parts.get_mut(&part) else { return };
         if entry.state < state || matches!(state, MarkerState::Due { .. }) {
             entry.state = state;
         }
-        self.pending_markers.put(decision_id, decision);
     }
 
     /// Whether a marker is on disk whose partition was damaged at the seal. Such a marker has no known end, so a startup
