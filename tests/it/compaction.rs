@@ -67,8 +67,13 @@ fn the_latest_committed_value_stays_and_a_tombstone_goes_after_its_time() {
     client.end_txn_surely("id", owner, false);
     clock.advance(CHECK_MS);
     wait_for(&mut client, ALL, &["b=1", "a=2", ""]);
-    clock.advance(60_000);
-    wait_for(&mut client, ALL, &["b=1", "a=2"]);
+    let mut waited_ms = 0;
+    eventually("the tombstone is gone", || {
+        clock.advance(CHECK_MS);
+        waited_ms += CHECK_MS;
+        (client.read_all("t", 0, ALL) == ["b=1", "a=2"]).then_some(())
+    });
+    assert!(waited_ms > 60_000, "T-552: its time starts with a later pass, and it went after {waited_ms} ms");
     assert!(metric(&broker, "oncelog_compaction_removed_bytes_total") > 0.0);
 
     broker.crash();

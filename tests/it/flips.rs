@@ -62,8 +62,24 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     paths.into_iter().flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
+/// Chooses a byte of the file, if the dice are not to.
+type Aim = fn(&[u8]) -> Option<usize>;
+
+/// Finds the length of the first batch that follows a gap.
+fn length_after_gap(log: &[u8]) -> Option<usize> {
+    let number = |at: usize| i32::from_be_bytes(log[at..at + 4].try_into().unwrap());
+    let mut at = 0;
+    loop {
+        let next_offset = number(at + 4) + number(at + 23) + 1;
+        at += 12 + usize::try_from(number(at + 8)).unwrap();
+        if number(at + 4) > next_offset {
+            return Some(at + 8);
+        }
+    }
+}
+
 /// Flips a bit on the device, and returns the kind of file and a description.
-fn flip(data: &Path, dice: &mut Dice) -> (&'static str, String) {
+fn flip(data: &Path, dice: &mut Dice, aim: Aim) -> (&'static str, String) {
     loop {
         let kind = KINDS[dice.below(KINDS.len())];
         let mut found = files(data);
@@ -76,7 +92,7 @@ fn flip(data: &Path, dice: &mut Dice) -> (&'static str, String) {
         let is_used = |at: usize| bytes[at.saturating_sub(8)..=at].iter().any(|byte| *byte != 0);
         let mut places = std::iter::repeat_with(|| dice.below(bytes.len())).take(200);
         let at = places.find(|at| is_used(*at)).unwrap_or(0);
-        let bit = dice.below(8);
+        let (at, bit) = (aim(&bytes).unwrap_or(at), dice.below(8));
         file.write_all_at(&[bytes[at] ^ 1 << bit], at as u64).unwrap();
         file.sync_all().unwrap();
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
@@ -100,7 +116,7 @@ fn command(program: &Path, server: &Server, words: &[&str]) {
 }
 
 /// Runs one try, and returns the rows of the summary that it counts for.
-fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
+fn play(program: &Path, seed: u64, aim: Aim, story: &mut String) -> Vec<String> {
     let dice = &mut Dice(seed);
     let journal = ["storage.journal_bytes=0", "storage.journal_bytes=1048576"][dice.below(4).min(1)];
     let settings = [journal, "storage.reserve_bytes=0", "console.bind=off", "topics.compaction_check_interval_ms=5"];
@@ -121,7 +137,7 @@ fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
 
     let state = [State::Stopped, State::Killed, State::Running][dice.below(3)];
     end(&mut server, state);
-    let (kind, place) = flip(&server.dir().join("data"), dice);
+    let (kind, place) = flip(&server.dir().join("data"), dice, aim);
     *story = format!("{journal}, {state:?}, {place}");
     let mut worst = Outcome::Right;
     if state == State::Running {
@@ -153,9 +169,8 @@ fn play(program: &Path, seed: u64, story: &mut String) -> Vec<String> {
 #[test]
 fn a_consumer_gets_an_error_if_only_a_gap_of_compaction_lies_before_the_damage() {
     let mut story = String::new();
-    play(Path::new(env!("CARGO_BIN_EXE_oncelog")), 615_849_352, &mut story);
-    // This is the length of a batch that follows a gap.
-    assert!(story.contains("byte 106 in table-0/00000000000000000022.log"), "the seed makes another case: {story}");
+    play(Path::new(env!("CARGO_BIN_EXE_oncelog")), 615_849_352, length_after_gap, &mut story);
+    assert!(story.contains("table-0/00000000000000000022.log"), "the seed makes another case: {story}");
 }
 
 #[test]
@@ -170,7 +185,7 @@ fn a_flipped_bit_gives_the_right_answers_or_an_error() {
         for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|it| seeds.contains(it))
         {
             let mut story = String::new();
-            match catch_unwind(AssertUnwindSafe(|| play(&program, seed, &mut story))) {
+            match catch_unwind(AssertUnwindSafe(|| play(&program, seed, |_| None, &mut story))) {
                 Ok(rows) => rows.into_iter().for_each(|row| *counts.lock().entry(row).or_insert(0) += 1),
                 Err(panic) => {
                     let why = panic.downcast_ref::<String>().map_or("", String::as_str);

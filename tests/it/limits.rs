@@ -1,9 +1,10 @@
 //! The limits in bytes. `conformance/limits` tries them all in a real memory limit.
 
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{
-    ConsumerGroupHeartbeatRequest, DeleteTopicsRequest, DescribeConfigsRequest, ShareGroupDescribeRequest,
-    ShareGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+    ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
 };
 
 use crate::process::child::{Server, eventually};
@@ -141,16 +142,22 @@ fn a_new_topic_cannot_make_waiting_groups_outgrow_the_memory() {
 #[test]
 fn a_response_that_is_a_product_ends_at_the_limit() {
     let server = with_one_mib("answer_bytes");
-    let (mut client, value) = (server.connect(), "0".repeat(30_000));
-    let resources = (0..50).map(|number| {
-        assert_eq!(client.create_topic_with(&long(number, 1), 1, &[("retention.ms", &value)]), 0);
-        let resource = DescribeConfigsResource::default().with_resource_type(2).with_configuration_keys(None);
-        resource.with_resource_name(text(&long(number, 1)))
-    });
+    let (mut client, names) = (server.connect(), || (0..1_500).map(|number| text(&long(number, 1))));
+    let topic = CreatableTopic::default().with_num_partitions(1).with_replication_factor(1);
+    let topics = names().map(|name| topic.clone().with_name(name.into())).collect();
+    assert!(
+        client
+            .call(7, &CreateTopicsRequest::default().with_topics(topics))
+            .topics
+            .iter()
+            .all(|one| one.error_code == 0)
+    );
+    let resource = DescribeConfigsResource::default().with_resource_type(2).with_configuration_keys(None);
+    let resources = names().map(|name| resource.clone().with_resource_name(name));
     let request = DescribeConfigsRequest::default().with_resources(resources.collect());
     for version in [1, 4] {
         let mut codes: Vec<i16> = client.call(version, &request).results.iter().map(|one| one.error_code).collect();
-        assert_eq!(codes.len(), 50);
+        assert_eq!(codes.len(), 1_500);
         codes.dedup();
         assert_eq!(codes, [0, POLICY_VIOLATION]);
     }
