@@ -177,7 +177,8 @@ impl TopicSettings {
         }
     }
 
-    fn cleanup(&self, levels: &BrokerLevels) -> Cleanup {
+    /// The effective `cleanup.policy`, at a small part of the cost of all settings.
+    pub fn cleanup(&self, levels: &BrokerLevels) -> Cleanup {
         let items = list_items(&self.text("cleanup.policy", levels));
         let has = |policy: &str| items.iter().any(|item| item == policy);
         match (has("compact"), has("delete")) {

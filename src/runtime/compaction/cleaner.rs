@@ -118,7 +118,9 @@ impl Cleaner {
         let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
         let failed_before = std::mem::take(&mut self.failed);
         self.compacted.clear();
-        for topic in catalog.iter() {
+        let compacted: Vec<_> =
+            catalog.iter().filter(|topic| topic.settings.cleanup(&self.levels).compacts()).collect();
+        for topic in compacted {
             let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.levels)) else { continue };
             self.compacted.extend(topic.parts.iter());
             for (index, part) in topic.parts.iter().copied().enumerate() {
