@@ -43,6 +43,8 @@ pub enum Bug {
     OldRowsOverNew,
     /// A journal group from an earlier incarnation is accepted because its checksum is valid.
     OldGenerationRead,
+    /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
+    AbortedBatchRepeated,
     /// A partition that cannot be opened reports every seal at offset 0, so its marker is skipped.
     UnopenedSealedAtZero,
     /// A flush of the whole file system is trusted although an earlier one failed.
@@ -68,7 +70,7 @@ pub enum Bug {
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
-pub const ALL: [(Bug, &str); 19] = [
+pub const ALL: [(Bug, &str); 20] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -88,6 +90,7 @@ pub const ALL: [(Bug, &str); 19] = [
     (Bug::SmallOvertakesLarge, "small-overtakes-large"),
     (Bug::OldRowsOverNew, "old-rows-over-new"),
     (Bug::OldGenerationRead, "old-generation-read"),
+    (Bug::AbortedBatchRepeated, "aborted-batch-repeated"),
 ];
 
 /// The bugs that take a failure for an answer, which the simulator's sweep must find.

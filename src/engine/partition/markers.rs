@@ -198,18 +198,27 @@ impl Partition {
     ) -> AppendedMarker {
         let offset = self.log_end;
         self.log_end = offset.saturating_add(1);
-        let closes = self.end_transaction(producer, coordinator_epoch, now);
+        let closes = self.end_transaction(producer, outcome, coordinator_epoch, now);
         AppendedMarker { offset, closes, aborted: self.aborted_by(outcome, producer.id, closes, offset) }
     }
 
     /// Adopts a marker's epochs and closes the producer's transaction (T-408). Returns its first offset, if one was
     /// open.
-    pub(super) fn end_transaction(&mut self, producer: Producer, coordinator_epoch: i32, now: Now) -> Option<Offset> {
+    pub(super) fn end_transaction(
+        &mut self,
+        producer: Producer,
+        outcome: Outcome,
+        coordinator_epoch: i32,
+        now: Now,
+    ) -> Option<Offset> {
         let entry = self.producers.entry(producer.id).or_insert_with(|| ProducerEntry::new(producer.epoch, now));
         entry.set_epoch(producer.epoch);
         entry.coordinator_epoch = coordinator_epoch;
         entry.arrived = now;
         let first = entry.open.take()?;
+        if outcome == Outcome::Commit {
+            entry.recent.commit_from(first);
+        }
         self.open.end(first);
         Some(first)
     }

@@ -84,7 +84,7 @@ impl Partition {
         // A marker that compaction has emptied, or one of an unknown type, ends nothing (T-403, T-714).
         let marker = control.and_then(marker::read)?;
         let (producer, outcome) = (header.producer()?, marker.outcome?);
-        let closes = self.end_transaction(producer, marker.coordinator_epoch, now);
+        let closes = self.end_transaction(producer, outcome, marker.coordinator_epoch, now);
         self.aborted_by(outcome, producer.id, closes, header.base_offset)
     }
 

@@ -16,6 +16,7 @@
 //! | INVALID_PRODUCER_EPOCH | The producer was fenced, for example by a timeout. | `check_epoch`, `check_grant` |
 //! | INVALID_PRODUCER_ID_MAPPING | The grant is for another transactional id. | `check_grant` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
+//! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of an aborted batch. | `check_duplicate` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |
 //!
 //! The owner calls `check_limit`, `check_ownership` and `admit`, in this order.
@@ -26,6 +27,7 @@ use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::PendingRetries;
 use crate::engine::batch::{Header, add_sequence};
 use crate::engine::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
+use crate::known_bugs::{Bug, is_in};
 
 /// A batch that may be acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +106,10 @@ impl Partition {
         let entry = self.producers.get(&producer.id);
         check_epoch(entry, producer.epoch)?;
         let grant_state = self.check_grant(header, producer, txn)?;
-        if let Some(batch) = entry.and_then(|entry| entry.duplicate_of(header)) {
+        if let Some(entry) = entry
+            && let Some(batch) = entry.duplicate_of(header)
+        {
+            check_duplicate(entry, header, batch)?;
             return Ok(Some(*batch));
         }
         check_writer(entry, header, grant_state, protocol)?;
@@ -148,30 +153,18 @@ impl Partition {
     /// transactional id. Kafka does not check this.
     ///
     /// # Errors
-    /// - `InvalidTxnState`: a non-transactional batch uses a producer id that has a grant or a marker here.
-    /// - `OutOfOrderSequence`: a transactional batch duplicates one from outside its transaction. That one may have
-    ///   been forged before the first grant, and the real batch would be acknowledged without being stored.
-    pub fn check_ownership(&self, header: &Header, txn: Option<&TransactionalId>) -> Result<(), NotAdmitted> {
-        let Some(producer) = header.producer() else { return Ok(()) };
-        let entry = self.producers.get(&producer.id);
-        if !header.is_transactional() {
-            let has_marker = entry.is_some_and(|entry| entry.coordinator_epoch >= 0);
-            if has_marker || self.grants.get(producer.id).is_some() {
-                return Err(Refusal::InvalidTxnState.into());
-            }
-        } else if let Some(entry) = entry
-            && let Some(stored) = entry.duplicate_of(header)
-            && entry.open.is_none_or(|first| stored.last_offset < first)
-            && self.check_grant(header, producer, txn).is_ok()
-        {
-            return Err(Refusal::OutOfOrderSequence.into());
+    /// `InvalidTxnState`, if a non-transactional batch uses a producer id that has a grant or a marker here.
+    pub fn check_ownership(&self, header: &Header) -> Result<(), NotAdmitted> {
+        let Some(producer) = header.producer().filter(|_| !header.is_transactional()) else { return Ok(()) };
+        let has_marker = self.producers.get(&producer.id).is_some_and(|entry| entry.coordinator_epoch >= 0);
+        if has_marker || self.grants.get(producer.id).is_some() {
+            return Err(Refusal::InvalidTxnState.into());
         }
         Ok(())
     }
 
     /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored
-    /// twice. Transactional producers always pass, because the coordinator limits their number and their markers must
-    /// be written in any case.
+    /// twice. Transactional producers pass, because `Broker::admit_producer` has applied the limit before their grant.
     pub fn check_limit(&self, header: &Header, max_ids: usize) -> Result<(), NotAdmitted> {
         let is_new = |producer: Producer| !self.producers.contains_key(&producer.id);
         if self.is_at_limit(max_ids) && !header.is_transactional() && header.producer().is_some_and(is_new) {
@@ -203,6 +196,7 @@ impl Partition {
                 last_offset: header.last_offset(),
                 offset_delta: header.last_offset_delta,
                 arrived_wall_ms: now.wall_ms,
+                is_committed: false,
             });
         }
         // A batch that compaction has emptied belongs to a finished transaction (T-550, T-555).
@@ -218,6 +212,15 @@ impl Partition {
     pub fn pending_retries(&mut self) -> &mut PendingRetries {
         &mut self.pending_retries
     }
+}
+
+/// Refuses a transactional batch whose sequences match one that is neither in the open transaction nor committed
+/// (T-377 R). It may hold new records, which would be acknowledged and never stored: librdkafka reuses sequences after
+/// an abort if it has not seen their acknowledgments, and another user may have sent them before the first grant.
+fn check_duplicate(entry: &ProducerEntry, header: &Header, stored: &RetainedBatch) -> Result<(), Refusal> {
+    let is_open = entry.open.is_some_and(|first| stored.last_offset >= first);
+    let is_copy = !header.is_transactional() || is_open || stored.is_committed || is_in(Bug::AbortedBatchRepeated);
+    if is_copy { Ok(()) } else { Err(Refusal::OutOfOrderSequence) }
 }
 
 /// Checks a batch that is not a duplicate against the seal, the sequence and the producer's open transaction.

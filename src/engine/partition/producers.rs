@@ -23,6 +23,9 @@ pub(super) struct RetainedBatch {
     pub(super) offset_delta: i32,
     /// The broker's time at arrival, which is the batch's LogAppendTime.
     pub(super) arrived_wall_ms: i64,
+    /// Whether its transaction is known to have committed. Snapshots leave this out, because a late copy cannot outlive
+    /// the process that its connection led to.
+    pub(super) is_committed: bool,
 }
 
 impl RetainedBatch {
@@ -54,6 +57,11 @@ impl RecentBatches {
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &RetainedBatch> {
         self.0.iter().flatten()
+    }
+
+    /// Records the commit of the transaction that began at offset `first`.
+    pub(super) fn commit_from(&mut self, first: Offset) {
+        self.0.iter_mut().flatten().for_each(|batch| batch.is_committed |= batch.last_offset >= first);
     }
 
     fn clear(&mut self) {

@@ -119,6 +119,7 @@ fn apply_row(producers: &mut Producers, row: &Row, now: Now) -> Result<(), Inval
             last_offset: row.last_offset,
             offset_delta: row.offset_delta,
             arrived_wall_ms: row.timestamp,
+            is_committed: false,
         });
     }
     Ok(())

@@ -66,6 +66,7 @@ enum Step {
     Unseal(u64),
     /// The coordinator's marker: epoch, transaction number. It must be written.
     End(Epoch, u64),
+    Abort(Epoch, u64),
     /// Time passes, and idle producers are dropped.
     Idle(i64),
     /// The log start moves.
@@ -76,7 +77,7 @@ enum Step {
     Miss(Sent),
 }
 
-use Step::{End, Grant as Give, Idle, Miss, Reload, Seal, Send, Start, Unseal};
+use Step::{Abort, End, Grant as Give, Idle, Miss, Reload, Seal, Send, Start, Unseal};
 
 pub(super) fn now(ms: i64) -> Now {
     Now { mono_ms: ms, wall_ms: 1_700_000_000_000 + ms }
@@ -119,10 +120,10 @@ fn check(story: &str, steps: &[Step]) {
             Give(epoch, txn_no) => partition.grant(give(epoch, txn_no)),
             Seal(txn_no, end) => assert_eq!(partition.seal(P, txn_no), end, "{place}"),
             Unseal(txn_no) => partition.unseal(P, txn_no),
-            End(epoch, txn_no) => {
+            End(epoch, txn_no) | Abort(epoch, txn_no) => {
                 let request = MarkerRequest {
                     producer: Producer { id: P, epoch },
-                    outcome: Outcome::Commit,
+                    outcome: if matches!(step, End(..)) { Outcome::Commit } else { Outcome::Abort },
                     coordinator_epoch: 0,
                     sealed_end: partition.log_end(),
                     txn_no: Some(txn_no),
@@ -323,6 +324,18 @@ const TRANSACTIONS: &[(&str, &[Step])] = &[
     ("T-385 none, Complete; T-377 a late retry is not a duplicate", &[
         Give(0, 1), Send(txn(0, 0, 1), At(0)), Seal(1, 1), End(0, 1),
         Send(txn(0, 1, 1), Unverified), Send(txn(0, 0, 1), Unverified),
+    ]),
+    ("T-377 R: the sequences of an aborted batch are refused, and those of a committed one are a late copy", &[
+        Give(0, 1), Send(txn(0, 0, 1), At(0)), End(0, 1), Give(0, 2), Send(txn(0, 1, 1), At(2)), Abort(0, 2),
+        Give(0, 3), Send(txn(0, 1, 1), GAP), Send(txn(0, 0, 1), Repeat(0)), Send(txn(0, 2, 1), At(4)),
+        Send(txn(0, 1, 1), GAP), End(0, 3), Give(0, 4), Send(txn(0, 1, 1), GAP), Send(txn(0, 2, 1), Repeat(4)),
+    ]),
+    ("T-377 R: after a restart too, while the open transaction's batches are still duplicates", &[
+        Give(0, 1), Send(txn(0, 0, 2), At(0)), Abort(0, 1), Reload, Give(0, 2), Send(txn(0, 0, 2), GAP),
+        Send(txn(0, 2, 1), At(3)), Reload, Give(0, 2), Send(txn(0, 2, 1), Repeat(3)), Send(txn(0, 0, 2), GAP),
+    ]),
+    ("T-377 R: the sequences of a batch outside any transaction are refused", &[
+        Send(plain(0, 0, 1), At(0)), Give(0, 1), Send(txn(0, 0, 1), GAP), Send(plain(0, 0, 1), Repeat(0)),
     ]),
     ("T-385 none, Prepare of the same epoch", &[Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding)]),
     ("T-385 Prepare of a higher epoch, before and after the marker came", &[

@@ -228,7 +228,7 @@ impl PartitionOwner {
         let admitted = within_limit.and_then(|()| {
             // With ACLs, a writer must not use the producer id of another user's transactional id.
             if self.settings.config.acl.enabled {
-                self.engine.check_ownership(&append.header, append.id.as_ref())?;
+                self.engine.check_ownership(&append.header)?;
             }
             self.engine.admit(&append.header, append.id.as_ref(), append.protocol, now)
         });

@@ -51,6 +51,8 @@ pub struct Attempt {
     pub successor: Option<Producer>,
     /// Whether an operator's abort was acknowledged.
     pub aborted: bool,
+    /// Its client has aborted it, and uses the sequences of its unacknowledged batches again.
+    pub rewound: bool,
 }
 
 #[derive(Debug, Default)]

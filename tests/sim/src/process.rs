@@ -285,6 +285,7 @@ impl Process {
             reported: None,
             successor: None,
             aborted: false,
+            rewound: false,
         });
         self.tx = Some(Tx { attempt: number, steps, outcome, pipelined });
     }
@@ -363,7 +364,12 @@ impl Process {
                 // Unacknowledged batches leave a sequence gap that only a new epoch closes.
                 self.unsure |= attempt.batches.iter().any(|batch| context.history.of(*batch).acked.is_none());
                 self.pending.clear();
+                let number = tx.attempt;
                 self.tx = None;
+                let is_classic = context.swarm.protocol_of(self.who) == TxnProtocol::Classic;
+                if self.unsure && is_classic && *outcome == Outcome::Abort && context.dice.once_in(2) {
+                    self.rewind(number, context.history);
+                }
             }
             Request::Produce { batch, .. } => {
                 if matches!(tx.steps.front(), Some(Step::Produce(next)) if next == batch) {
@@ -372,6 +378,13 @@ impl Process {
             }
             _ => drop(tx.steps.pop_front()),
         }
+    }
+
+    /// Keeps the epoch after an abort, and takes every unacknowledged batch for one that never arrived, as librdkafka can.
+    fn rewind(&mut self, attempt: usize, history: &mut History) {
+        let batches = history.attempts[attempt].batches.iter().rev().map(|batch| history.of(*batch));
+        self.sequences.extend(batches.filter(|batch| batch.acked.is_none()).map(|batch| (batch.part, batch.sequence)));
+        (history.attempts[attempt].rewound, self.unsure) = (true, false);
     }
 
     fn refused(&mut self, request: &Request, refusal: Refusal, context: &mut Context<'_>) {

@@ -207,7 +207,7 @@ impl Run {
     /// come from a closed connection. The protocol cannot detect such requests, so they are not delivered.
     fn is_stale(&self, exchange: &crate::edge::Exchange) -> bool {
         match (&exchange.request, exchange.attempt) {
-            (Request::Produce { .. }, _) => false,
+            (Request::Produce { .. }, attempt) => attempt.is_some_and(|attempt| self.history.attempts[attempt].rewound),
             (Request::Commit { offset, .. }, _) => {
                 self.plains.iter().any(|plain| plain.who == exchange.who && plain.has_moved_on(offset.1))
             }

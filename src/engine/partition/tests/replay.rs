@@ -98,6 +98,9 @@ struct Client {
     last: Option<(i32, i32, bool)>,
     txn_no: u64,
     added: bool,
+    /// The last batch is in a transaction that is open, or that has aborted.
+    is_open: bool,
+    is_aborted: bool,
 }
 
 struct Model {
@@ -131,6 +134,7 @@ impl Model {
             let client = self.client(id);
             client.next = header.last_sequence().wrapping_add(1) & i32::MAX;
             client.last = Some((sequence, count, transactional));
+            (client.is_open, client.is_aborted) = (transactional, false);
         }
         answer
     }
@@ -161,7 +165,9 @@ impl Model {
             MarkerStep::AlreadyDone,
             "a marker is written once"
         );
-        self.client(id).added = false;
+        let client = self.client(id);
+        client.is_aborted |= client.is_open && outcome == Outcome::Abort;
+        (client.added, client.is_open) = (false, false);
         if bump {
             self.bump(id);
         }
@@ -191,7 +197,7 @@ impl Model {
                     return;
                 };
                 let answer = self.send(id, sequence, count, transactional);
-                let wanted_repeat = !transactional || client.added;
+                let wanted_repeat = !transactional || client.added && !client.is_aborted;
                 assert_eq!(matches!(answer, Expected::Repeat(_)), wanted_repeat, "{action:?}: P5");
             }
             Action::Add(id) => {
