@@ -171,7 +171,7 @@ impl GroupCommit {
     /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
     #[must_use]
     pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
-        let CoordinatorTurn { mut at_once, mut held, markers, commits, redo, needs } = turn;
+        let CoordinatorTurn { mut at_once, mut held, markers, bulk, commits, redo, needs } = turn;
         let mut state = self.state.lock();
         if commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
             state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
@@ -179,8 +179,8 @@ impl GroupCommit {
         for (part, requests) in markers {
             // A marker may be written before its decision is on disk only if recovery could truncate it again.
             let is_safe = state.journal.tracks_end(part) || is_in(Bug::MarkerIntoUnknownLog);
-            if is_safe { &mut at_once } else { &mut held }
-                .push(Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)));
+            let send = if bulk.contains(&part) { Outgoing::Bulk } else { Outgoing::Partition };
+            if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
         }
         let (entry, mut outbox) = (state.rows_entry, Vec::new());
         drop(state);

@@ -32,6 +32,8 @@ pub enum Outgoing {
     Reply(ReplyTo, Reply),
     Coordinator(CoordinatorMessage),
     Partition(PartitionId, PartitionMessage),
+    /// One of so many messages for partitions that neither the sender nor other transactions may wait for them.
+    Bulk(PartitionId, PartitionMessage),
     /// Publishes a new catalog.
     Catalog(CatalogUpdate),
     /// Publishes the ACLs and credentials that are now on disk.

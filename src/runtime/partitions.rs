@@ -7,7 +7,7 @@
 mod damage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::{Path, PathBuf};
+use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
@@ -41,8 +41,8 @@ pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
 /// A partition and its mailbox.
 pub struct Slot {
     pub shared: Arc<SharedPartition>,
-    /// A recreated topic reuses this directory. See [`Partitions::finish_drops`].
-    dir: PathBuf,
+    /// The directory, which a recreated topic reuses. It is in lower case, because the volume may ignore case.
+    dir: OsString,
     mailbox: Mutex<Mailbox>,
     lifecycle: Mutex<Lifecycle>,
 }
@@ -86,8 +86,8 @@ const STALL_MS: i64 = 20;
 #[derive(Debug, Clone, Copy)]
 pub enum Pool {
     Turns,
-    /// Opens partitions and deletes their files. One request can ask that of thousands, and commits must not queue behind
-    /// them.
+    /// Opens partitions, deletes their files and writes the markers of wide transactions. One request can ask that of
+    /// thousands, and commits must not queue behind them.
     Files,
 }
 
@@ -128,8 +128,8 @@ pub struct Partitions {
     /// For each partition whose only damage is a read that the device refused, the offset of that read.
     failed_reads: Mutex<BTreeMap<PartitionId, Offset>>,
     waiting_for_space: Mutex<BTreeSet<PartitionId>>,
-    /// Deleted partitions whose directory may still exist.
-    deleted: Mutex<Vec<Arc<Slot>>>,
+    /// Deleted partitions whose directory may still exist, by [`Slot::dir`].
+    deleted: Mutex<BTreeMap<OsString, Vec<Arc<Slot>>>>,
 }
 
 /// Adding and removing partitions.
@@ -200,7 +200,7 @@ impl Partitions {
         if lifecycle.waits_for_space() {
             self.waiting_for_space.lock().insert(part);
         }
-        let dir = lifecycle.dir().map(Path::to_path_buf).unwrap_or_default();
+        let dir = lifecycle.dir().map(|dir| dir.as_os_str().to_ascii_lowercase()).unwrap_or_default();
         let slot = Slot { shared, dir, mailbox: Mutex::default(), lifecycle: Mutex::new(lifecycle) };
         self.slots.write().insert(part, Arc::new(slot));
     }
@@ -218,7 +218,7 @@ impl Partitions {
             let slot = self.slots.write().remove(part);
             if let Some(slot) = slot {
                 self.damages.lock().remove(part);
-                self.deleted.lock().push(Arc::clone(&slot));
+                self.deleted.lock().entry(slot.dir.clone()).or_default().push(Arc::clone(&slot));
                 self.schedule(&slot, PartitionMessage::Drop);
             }
         }
@@ -226,16 +226,23 @@ impl Partitions {
 
     /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
     /// the old owner's last turn could write into the new directory.
-    pub(in crate::runtime) fn finish_drops(&self, dir: &Path) {
-        // The volume may ignore case.
-        let used_it = |deleted: &&Arc<Slot>| deleted.dir.as_os_str().eq_ignore_ascii_case(dir);
-        let deleted: Vec<Arc<Slot>> = self.deleted.lock().iter().filter(used_it).map(Arc::clone).collect();
-        for slot in &deleted {
+    pub(in crate::runtime) fn finish_drops(&self, dir: &OsStr) {
+        let deleted = self.deleted.lock().get(&dir.to_ascii_lowercase()).cloned();
+        for slot in deleted.iter().flatten() {
             let mut lifecycle = slot.lifecycle.lock();
             lifecycle.drop_files();
             self.damages.lock().remove(&lifecycle.part());
+            self.forget_deleted(slot);
         }
-        self.deleted.lock().retain(|slot| !deleted.iter().any(|gone| Arc::ptr_eq(gone, slot)));
+    }
+
+    fn forget_deleted(&self, gone: &Arc<Slot>) {
+        let mut deleted = self.deleted.lock();
+        let Some(slots) = deleted.get_mut(&gone.dir) else { return };
+        slots.retain(|slot| !Arc::ptr_eq(slot, gone));
+        if slots.is_empty() {
+            deleted.remove(&gone.dir);
+        }
     }
 }
 
@@ -337,6 +344,14 @@ impl Partitions {
             Some(slot) if message.light_bytes().is_some() => self.run_inline(&slot, message, router),
             Some(slot) => self.schedule(&slot, message),
             None => reply_gone(part, message).into_iter().for_each(|outgoing| router.deliver(outgoing)),
+        }
+    }
+
+    /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
+    pub fn send_bulk(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
+        let Some(slot) = self.slot(part) else { return self.send(part, message, router) };
+        if slot.enqueue(message) == Scheduled::No {
+            self.file_work.push(Work::Turn(slot));
         }
     }
 
@@ -458,7 +473,7 @@ impl Partitions {
             self.waiting_for_space.lock().insert(lifecycle.part());
         }
         if slot.shared.published().availability == Availability::Gone {
-            self.deleted.lock().retain(|deleted| !Arc::ptr_eq(deleted, slot));
+            self.forget_deleted(slot);
         }
         drop(lifecycle);
         // Release the guard before sending, because a send may run another turn on this thread.

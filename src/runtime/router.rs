@@ -76,6 +76,7 @@ impl Router {
             Outgoing::Reply(to, reply) => self.pending_replies.deliver(to, reply),
             Outgoing::Coordinator(message) => self.to_coordinator(message),
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
+            Outgoing::Bulk(part, message) => self.partitions.send_bulk(part, message, self),
             Outgoing::Access(access) => {
                 self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
                 *self.access.write() = access;

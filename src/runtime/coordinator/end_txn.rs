@@ -270,7 +270,8 @@ impl Ending {
             SealState::Closed(_) => request.resolution.outcome == Outcome::Abort,
             SealState::Durable(_) | SealState::Gone => true,
         };
-        self.seals.values().all(ready).then_some(request.resolution)
+        // Reports mostly come in order, so from the back the search ends at once.
+        self.seals.values().rev().all(ready).then_some(request.resolution)
     }
 
     /// Returns the first abort that the producer did not request. One that fences it for good takes precedence over one
@@ -438,11 +439,15 @@ impl Coordinator {
 
 // ---- 4. Write markers ----
 
+/// A transaction with more partitions is *wide*. Writing its markers would hold the coordinator for too long.
+const WIDE_PARTITIONS: usize = 128;
+
 impl Coordinator {
     /// Requests the markers that are due, grouped by partition.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
         for decision_id in self.state.due(now.mono_ms).into_iter().filter_map(decision_of) {
             let Some(pending) = self.state.pending_markers.get(&decision_id).cloned() else { continue };
+            let is_wide = pending.parts.len() > WIDE_PARTITIONS;
             for (part, marker) in pending.due(now.mono_ms) {
                 let tries = match marker.state {
                     MarkerState::Due { tries, .. } => tries,
@@ -456,8 +461,9 @@ impl Coordinator {
                     // This marker must wait for its decision's flush, because startup removes a marker without a
                     // decision only from partitions that are stored as transactional.
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
-                    turn.held.push(Outgoing::Partition(part, message));
+                    turn.held.push(if is_wide { Outgoing::Bulk } else { Outgoing::Partition }(part, message));
                 } else {
+                    turn.bulk.extend(is_wide.then_some(part));
                     turn.markers.entry(part).or_default().push((decision_id, request));
                 }
                 self.state.set_marker_state(decision_id, part, MarkerState::Requested { tries });

@@ -128,6 +128,8 @@ pub struct CoordinatorTurn {
     pub held: Vec<Outgoing>,
     /// The markers to write in each partition, with their decision ids. They must follow those commits in the journal.
     pub markers: BTreeMap<PartitionId, Vec<(u64, MarkerRequest)>>,
+    /// Those of these partitions that belong to a wide transaction. See [`Outgoing::Bulk`].
+    pub bulk: BTreeSet<PartitionId>,
     /// How many commits the turn made. It is more than one only on a full disk.
     pub commits: u64,
     /// The last commit, encoded for the journal.

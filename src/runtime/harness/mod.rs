@@ -270,7 +270,7 @@ impl Harness {
                 assert!(twice.is_none(), "{to:?} is answered twice: {twice:?}, {:?}", self.replies.get(&to));
             }
             Outgoing::Coordinator(message) => self.inbox.push_back(message),
-            Outgoing::Partition(part, message) => match self.parts.get_mut(&part) {
+            Outgoing::Partition(part, message) | Outgoing::Bulk(part, message) => match self.parts.get_mut(&part) {
                 Some(entry) => entry.mailbox.push_back(message),
                 None => reply_gone(part, message).into_iter().for_each(|outgoing| self.deliver(outgoing)),
             },
@@ -401,7 +401,7 @@ fn describe(outgoing: &Outgoing) -> String {
         Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)) => {
             format!("mark at {} {requests:?}", part.0)
         }
-        Outgoing::Partition(part, message) => format!("to {} {message:?}", part.0),
+        Outgoing::Partition(part, message) | Outgoing::Bulk(part, message) => format!("to {} {message:?}", part.0),
         Outgoing::Coordinator(CoordinatorMessage::Sealed(sealed)) => {
             format!("sealed at {} {:?}", sealed.part.0, sealed.state)
         }
