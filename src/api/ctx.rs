@@ -10,6 +10,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use parking_lot::Mutex;
 
+use super::lease::Wait;
 use super::rights::RightsCache;
 use super::service::{Handled, Incoming, Peer};
 use super::traces::{Trace, TraceFact};
@@ -17,6 +18,7 @@ use crate::config::{Config, ListenerName};
 use crate::engine::Refusal;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::broker::Broker;
+use crate::runtime::log_reads::Reserved;
 use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use crate::wire::{Api, codes};
 
@@ -101,8 +103,22 @@ impl Call {
     }
 
     /// Gives back the budgets that other requests queue for, if there is other memory for this one.
-    pub(super) fn begin_waiting(&self) -> bool {
-        self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting())
+    pub(super) fn begin_waiting(&self, wait: Wait) -> bool {
+        self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting(wait))
+    }
+
+    /// Reserves up to `wanted` bytes for records. See [`Reads::reserve`](crate::runtime::log_reads::Reads::reserve).
+    pub(super) async fn reserve_records(&self, ctx: &Ctx, wanted: usize) -> Reserved {
+        self.reserve_batch(ctx, ctx.broker.reads().fair_share(wanted)).await
+    }
+
+    /// Reserves exactly `bytes` for records, and gives back the budgets first if that takes a wait.
+    pub(super) async fn reserve_batch(&self, ctx: &Ctx, bytes: usize) -> Reserved {
+        if let Some(reserved) = ctx.broker.reads().try_reserve_exact(bytes) {
+            return reserved;
+        }
+        self.begin_waiting(Wait::Memory);
+        ctx.broker.reads().reserve_exact(bytes).await
     }
 
     /// Awaits a group's reply, which a rebalance may delay for minutes. The request gives up its frame at once, and its
@@ -131,7 +147,7 @@ impl Call {
     /// Whether a consumer may wait for records. If not, it must be answered now, and its next request stays in the socket
     /// for a moment.
     pub(super) fn may_wait(&self, max_wait: Duration) -> bool {
-        let may_wait = self.begin_waiting();
+        let may_wait = self.begin_waiting(Wait::Records);
         if !may_wait {
             self.peer.state.mute.extend(i32::try_from(max_wait.min(POLL_INTERVAL).as_millis()).unwrap_or(0));
         }

@@ -188,7 +188,7 @@ async fn fetch(
     loop {
         let states = open::snapshot(&mut targets, isolation);
         let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
-        if at_once || enough(ctx, &mut targets, &states, limits).await {
+        if at_once || enough(ctx, call, &mut targets, &states, limits).await {
             let served = read(ctx, call, &targets, states, limits).await;
             let catalog = ctx.broker.catalog();
             requested
@@ -223,11 +223,17 @@ fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, serv
 
 /// Whether `min_bytes` are available to this reader. Any record satisfies a minimum of one byte. A larger minimum
 /// requires reading the batches, and each is counted only once per request.
-async fn enough(ctx: &Ctx, targets: &mut [FetchTarget], states: &[TargetState], limits: &FetchLimits) -> bool {
+async fn enough(
+    ctx: &Ctx,
+    call: &Call,
+    targets: &mut [FetchTarget],
+    states: &[TargetState],
+    limits: &FetchLimits,
+) -> bool {
     if limits.min_bytes <= 1 {
         return limits.min_bytes == 0 || states.iter().any(TargetState::has_records);
     }
-    count(ctx, targets, states, limits.min_bytes).await >= limits.min_bytes
+    count(ctx, call, targets, states, limits.min_bytes).await >= limits.min_bytes
 }
 
 /// Resolves after `max_wait` or at shutdown.

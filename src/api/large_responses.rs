@@ -4,10 +4,10 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::Encodable;
 
 use super::ctx::{Call, Close, Ctx, HandlerResult, unencodable};
+use super::lease::Wait;
 use super::service::Handled;
 use super::{metadata, offset_fetch, produce};
 use crate::engine::Refusal;
-use crate::runtime::futures::noting_wait;
 use crate::runtime::log_reads::Reserved;
 use crate::runtime::response_memory::Lane;
 use crate::wire::Api;
@@ -58,15 +58,19 @@ pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, 
     if bytes <= SMALL_BYTES {
         return Ok(None);
     }
-    if ctx.broker.responses().waiting(lane) > 0 && !call.begin_waiting() {
-        return Err(is_full(call));
+    if let Some(reserved) = ctx.broker.responses().try_reserve(lane, bytes) {
+        return Ok(Some(reserved));
     }
-    let (reserved, has_waited) = noting_wait(Box::pin(ctx.broker.responses().reserve(lane, bytes))).await;
-    if has_waited {
-        call.peer.state.presence.look();
-        if call.peer.state.presence.is_gone() {
-            return Err(Close("the client left while its request waited for memory".to_owned()));
-        }
+    if !call.begin_waiting(Wait::Memory) {
+        return Err(Close(format!(
+            "memory.decoding_bytes leaves no room for {} to wait for memory.answer_bytes",
+            call.api
+        )));
+    }
+    let reserved = Box::pin(ctx.broker.responses().reserve(lane, bytes)).await;
+    call.peer.state.presence.look();
+    if call.peer.state.presence.is_gone() {
+        return Err(Close("the client left while its request waited for memory".to_owned()));
     }
     Ok(Some(reserved))
 }

@@ -125,6 +125,11 @@ impl Service for Handlers {
         self.ctx.broker.reads().waiting() > 0 || self.ctx.broker.responses().has_waiters()
     }
 
+    fn catalog_entries(&self) -> usize {
+        let catalog = self.ctx.broker.catalog();
+        catalog.len().saturating_add(catalog.partition_count())
+    }
+
     fn abort_count(&self) -> u64 {
         self.ctx.broker.aborts().count()
     }

@@ -133,6 +133,11 @@ pub trait Service: Send + Sync + 'static {
         false
     }
 
+    /// How many topics and partitions exist.
+    fn catalog_entries(&self) -> usize {
+        0
+    }
+
     /// See [`Presence::set_aborts_before`].
     fn abort_count(&self) -> u64 {
         0

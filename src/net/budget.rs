@@ -1,7 +1,7 @@
 //! The memory budget that the requests of all connections share.
 
 use super::limits::NetLimits;
-use crate::api::lease::Lease;
+use crate::api::lease::{Lease, WaitingPools};
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -22,7 +22,7 @@ pub struct RequestBudget {
     decoded_short: BytePool,
     decoded: BytePool,
     /// For the requests that wait with a [`Lease`].
-    waiting: BytePool,
+    waiting: Arc<WaitingPools>,
     logins: BytePool,
 }
 
@@ -55,7 +55,7 @@ impl RequestBudget {
             long: BytePool::of(long),
             decoded_short: BytePool::of((limits.decoded_bytes / 4).max(SHORT_FRAME_BYTES)),
             decoded: BytePool::of(limits.decoded_bytes),
-            waiting: BytePool::of(limits.decoded_bytes),
+            waiting: Arc::new(WaitingPools::of(limits.decoded_bytes)),
             logins: BytePool::of(LONG_LOGINS_BYTES),
         }
     }
@@ -79,12 +79,8 @@ impl RequestBudget {
 
     /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
     pub(super) fn lease(&self, permits: [BudgetPermit; 2], frame_bytes: usize, decoded_bytes: usize) -> RequestMemory {
-        let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2).min(self.waiting.bytes);
-        RequestMemory::Leased(Arc::new(Lease::new(
-            permits.map(|permit| permit.0),
-            bytes,
-            Arc::clone(&self.waiting.free),
-        )))
+        let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2);
+        RequestMemory::Leased(Arc::new(Lease::new(permits.map(|permit| permit.0), bytes, Arc::clone(&self.waiting))))
     }
 
     /// Returns the free bytes of the pools for short and long frames, and for decoding small and large requests.

@@ -87,20 +87,33 @@ impl Reads {
     /// Reserves up to `wanted` bytes. It takes at most half of the free memory, so that a few large reads cannot block
     /// all others, and waits only if less than the minimum is free.
     pub async fn reserve(&self, wanted: usize) -> Reserved {
-        let free = self.memory.available_permits();
+        self.reserve_exact(self.fair_share(wanted)).await
+    }
+
+    /// How much of `wanted` [`reserve`](Self::reserve) would take.
+    pub fn fair_share(&self, wanted: usize) -> usize {
         let least = MIN_RESERVED_BYTES.min(self.memory_bytes / 8);
-        self.reserve_exact(wanted.min((free / 2).max(least))).await
+        wanted.min((self.memory.available_permits() / 2).max(least))
+    }
+
+    /// Like [`reserve_exact`](Self::reserve_exact), but returns `None` instead of waiting.
+    pub fn try_reserve_exact(&self, bytes: usize) -> Option<Reserved> {
+        let permits = Arc::clone(&self.memory).try_acquire_many_owned(self.permits(bytes));
+        permits.ok().map(|permits| Reserved(Some(permits)))
+    }
+
+    fn permits(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes.min(self.memory_bytes)).unwrap_or(u32::MAX)
     }
 
     /// Reserves `bytes`, or the whole budget if that is smaller. To avoid deadlock the caller must hold no reservation.
     pub async fn reserve_exact(&self, bytes: usize) -> Reserved {
-        let bytes = u32::try_from(bytes.min(self.memory_bytes)).unwrap_or(u32::MAX);
-        if let Ok(permits) = Arc::clone(&self.memory).try_acquire_many_owned(bytes) {
-            return Reserved(Some(permits));
+        if let Some(reserved) = self.try_reserve_exact(bytes) {
+            return reserved;
         }
         let _waiting = Waiting::among(&self.waiting);
         // The semaphore is never closed, so this cannot fail.
-        Reserved(Arc::clone(&self.memory).acquire_many_owned(bytes).await.ok())
+        Reserved(Arc::clone(&self.memory).acquire_many_owned(self.permits(bytes)).await.ok())
     }
 
     pub fn reserved_bytes(&self) -> usize {

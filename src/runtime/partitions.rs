@@ -26,7 +26,7 @@ use crate::runtime::messages::{PartitionConfig, PartitionMessage};
 use crate::runtime::partition::lifecycle::Lifecycle;
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::ownerless::reply_gone;
-use crate::runtime::partition::producer_count::excludes_transactions;
+use crate::runtime::partition::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS, excludes_transactions, is_full};
 use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::router::Router;
@@ -502,6 +502,18 @@ impl Partitions {
         }
         self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
+    }
+
+    /// Gives a turn to each partition that remembers producers, if that is due after `idle_ms`, and returns whether it was.
+    /// Producers expire only in a turn, and those of an idle partition count against the limit of all.
+    pub fn expire_producers(&self, idle_ms: i64, router: &Router) -> bool {
+        let is_full = is_full(&self.settings.producers, self.settings.config.memory.state_bytes);
+        let is_due = idle_ms >= if is_full { EXPIRY_AT_LIMIT_MS } else { EXPIRY_MS };
+        if is_due {
+            let with_producers = self.all().into_iter().filter(|(_, slot)| slot.shared.producers() > 0);
+            with_producers.for_each(|(part, _)| self.send_bulk(part, PartitionMessage::Load, router));
+        }
+        is_due
     }
 
     /// Wakes the partitions that have work to retry; see [`Lifecycle::waits_for_space`].

@@ -30,7 +30,16 @@ impl ResponseMemory {
     /// Reserves `bytes`, but only a little more than half of the pool. A lane thus has one response of any size at a
     /// time, and a few slow readers of smaller ones do not hold it up.
     pub async fn reserve(&self, lane: Lane, bytes: usize) -> Reserved {
-        self.pool(lane).reserve_exact(bytes.min((self.pool_bytes / 2).saturating_add(1))).await
+        self.pool(lane).reserve_exact(self.counted(bytes)).await
+    }
+
+    /// Like [`reserve`](Self::reserve), but returns `None` instead of waiting.
+    pub fn try_reserve(&self, lane: Lane, bytes: usize) -> Option<Reserved> {
+        self.pool(lane).try_reserve_exact(self.counted(bytes))
+    }
+
+    fn counted(&self, bytes: usize) -> usize {
+        bytes.min((self.pool_bytes / 2).saturating_add(1))
     }
 
     /// Counts a response to Produce at once. If it waited, those pipelined behind it would keep their memory meanwhile.

@@ -3,7 +3,7 @@
 //! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
 //! wakes idle partitions. The owner decides what to delete when it handles the message.
 //!
-//! The thread also closes the sealed segments that readers have opened, and lets verified batches expire.
+//! The thread also closes the sealed segments that readers have opened, and lets verified batches and idle producers expire.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
@@ -83,6 +83,7 @@ pub fn drive(
 ) {
     let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
     let mut forget_mono_ms = clock.now().mono_ms.saturating_add(FORGET_INTERVAL_MS);
+    let mut expired_mono_ms = clock.now().mono_ms;
     loop {
         let message = match clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS))) {
             Some(wait) => messages.recv_timeout(wait),
@@ -102,6 +103,9 @@ pub fn drive(
             forget_mono_ms = now.mono_ms.saturating_add(FORGET_INTERVAL_MS);
         }
         drop(readers);
+        if router.partitions.expire_producers(now.mono_ms.saturating_sub(expired_mono_ms), router) {
+            expired_mono_ms = now.mono_ms;
+        }
         if now.mono_ms < due_mono_ms {
             continue;
         }

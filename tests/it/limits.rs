@@ -2,9 +2,10 @@
 
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-    ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
+    DescribeGroupsRequest, OffsetFetchRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
 };
 
 use crate::process::child::{Server, eventually};
@@ -96,6 +97,25 @@ fn the_producers_of_all_partitions_share_a_limit() {
 }
 
 #[test]
+fn the_producers_of_an_idle_partition_expire_and_make_room() {
+    let server =
+        serve_among(&["memory.state_bytes=1048576", "producers.id_expiration_ms=8000", "durability=relaxed"], &[]);
+    let mut client = server.connect();
+    assert_eq!((client.create_topic("idle", 1), client.create_topic("live", 1)), (0, 0));
+    let mut write = |topic, id, sequence| {
+        client.produce(topic, 0, None, &Batch::idempotent(Pid { id, epoch: 0 }, sequence, 1)).code
+    };
+    assert_eq!(write("live", 0, 0), 0);
+    assert!((1..5_000).any(|id| write("idle", id, 0) == POLICY_VIOLATION));
+    let mut sequence = 0;
+    eventually("room for a second producer", || {
+        sequence += 1;
+        assert_eq!(write("live", 0, sequence), 0);
+        (write("live", 9_999, 0) == 0).then_some(())
+    });
+}
+
+#[test]
 fn markers_cannot_make_partitions_remember_producers_without_limit() {
     let server = with_one_mib("state_bytes");
     let mut client = server.connect();
@@ -179,6 +199,45 @@ fn a_request_that_would_outgrow_the_memory_closes_its_connection() {
         assert_eq!(results.ok(), fits.then_some(count), "{count} names of {bytes} bytes");
     }
     eventually("the log line", || server.log().contains("memory.decoding_bytes").then_some(()));
+}
+
+#[test]
+fn a_request_may_name_every_partition_that_exists() {
+    let server = serve_among(&["memory.decoding_bytes=1048576", "create_topics=t:2000"], &[]);
+    for (count, fits) in [(2_000, true), (2_500, false)] {
+        let topic = OffsetFetchRequestTopic::default().with_name(text("t").into());
+        let topics = Some(vec![topic.with_partition_indexes((0..count).collect())]);
+        let request = OffsetFetchRequest::default().with_group_id(text("g").into()).with_topics(topics);
+        assert_eq!(server.connect().try_call(5, &request).is_ok(), fits, "{count} partitions");
+    }
+}
+
+/// One client does not read its large response, so the second one's request waits. The last one needs the whole budget.
+#[test]
+fn the_first_request_that_waits_for_response_memory_holds_no_budget() {
+    let server = serve_among(&["memory.decoding_bytes=8388608", "memory.answer_bytes=1048576"], &[]);
+    let describe = |count, bytes| {
+        DescribeGroupsRequest::default().with_groups((0..count).map(|at| text(&long(at, bytes)).into()).collect())
+    };
+    let (mut slow, mut waiting, large) = (server.connect(), server.connect(), describe(250, 30_000));
+    let started = |count: f64| {
+        let started = || {
+            server
+                .metrics()?
+                .remove("oncelog_requests_total{api=\"DescribeGroups\"}")
+                .filter(|started| *started >= count)
+        };
+        eventually("the request starts", started);
+    };
+    let unread = slow.send(0, &large);
+    started(1.0);
+    let queued = waiting.send(0, &describe(3_000, 1));
+    started(2.0);
+    let names = (0..7_000).map(|number| text(&long(number, 1)).into()).collect();
+    let deleted = server.connect().call(5, &DeleteTopicsRequest::default().with_topic_names(names));
+    assert_eq!(deleted.responses.len(), 7_000);
+    assert_eq!(slow.receive::<DescribeGroupsRequest>(unread).groups.len(), 250, "it was not closed for reading slowly");
+    assert_eq!(waiting.receive::<DescribeGroupsRequest>(queued).groups.len(), 3_000);
 }
 
 /// The last request needs the whole budget, so it would wait for as long as any other kept a part.

@@ -31,9 +31,15 @@ pub(super) enum FetchData {
 }
 
 /// Counts the readable bytes until there are `enough`. A read error counts as enough, so the response reports it.
-pub(super) async fn count(ctx: &Ctx, targets: &mut [FetchTarget], states: &[TargetState], enough: usize) -> usize {
+pub(super) async fn count(
+    ctx: &Ctx,
+    call: &Call,
+    targets: &mut [FetchTarget],
+    states: &[TargetState],
+    enough: usize,
+) -> usize {
     let mut total = 0_usize;
-    let reserved = ctx.broker.reads().reserve(COUNT_BYTES).await;
+    let reserved = call.reserve_records(ctx, COUNT_BYTES).await;
     for (target, state) in targets.iter_mut().zip(states) {
         let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (target, state) else { continue };
         let limit = bounds.limit(*isolation);
@@ -74,12 +80,9 @@ pub(super) async fn read(
     limits: &FetchLimits,
 ) -> Vec<FetchData> {
     let bytes_needed = bytes_needed(targets, &states, limits);
-    if bytes_needed > 0 && ctx.broker.reads().waiting() > 0 {
-        call.begin_waiting();
-    }
     let mut reserved = match bytes_needed {
         0 => None,
-        bytes_needed => Some(ctx.broker.reads().reserve(bytes_needed).await),
+        bytes_needed => Some(call.reserve_records(ctx, bytes_needed).await),
     };
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
@@ -201,7 +204,7 @@ impl TargetReader<'_> {
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();
-                *self.reserved = self.ctx.broker.reads().reserve_exact(bytes).await;
+                *self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
             }
             range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }

@@ -246,9 +246,9 @@ impl<'a> Taker<'a> {
         let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(false) };
         unread.rotate_left(turn);
         let presence = &self.call.peer.state.presence;
-        let reserved = presence.look_after(self.ctx.broker.reads().reserve(self.max_bytes.min(READ_BYTES))).await;
+        let reserved = presence.look_after(self.call.reserve_records(self.ctx, self.max_bytes.min(READ_BYTES))).await;
         let (isolation, records) = (view.settings.isolation, self.allowance.records);
-        let mut reader = Reader { ctx: self.ctx, reserved, isolation, records, is_first: true };
+        let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, isolation, records, is_first: true };
         let (mut offers, mut read) = (Vec::new(), Vec::new());
         for unread in &unread {
             let Some(log) = self.logs.get(&unread.part).filter(|_| reader.wants_more()) else { continue };
@@ -287,6 +287,7 @@ impl<'a> Taker<'a> {
 /// Reads the partitions of one attempt within one reservation.
 struct Reader<'a> {
     ctx: &'a Ctx,
+    call: &'a Call,
     reserved: Reserved,
     isolation: Isolation,
     /// How many more records are worth reading.
@@ -349,7 +350,7 @@ impl Reader<'_> {
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();
-                self.reserved = self.ctx.broker.reads().reserve_exact(bytes).await;
+                self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
             }
             range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
 use super::checkpoint::UnverifiedBytes;
+use super::producer_count::EXPIRY_MS;
 use super::published::{Availability, Published, SharedPartition};
 use super::traffic::TrafficCounter;
-use super::turn::EXPIRY_MS;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
 use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;

@@ -6,10 +6,20 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// A producer's entry in one partition, with its share of a snapshot.
 const PRODUCER_BYTES: usize = 1 << 10;
 
+/// The interval between a partition's checks for idle producers.
+pub const EXPIRY_MS: i64 = 600_000;
+/// The same interval while the partition is at its producer limit.
+pub const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
+
 /// Whether the total leaves no room for more transactional producers. They may go a quarter beyond the limit, so that
 /// idempotent ones cannot shut them out.
 pub fn excludes_transactions(total: &AtomicUsize, state_bytes: usize) -> bool {
     total.load(Ordering::Relaxed).saturating_mul(PRODUCER_BYTES) >= state_bytes.saturating_add(state_bytes / 4)
+}
+
+/// Whether the total has reached the limit for idempotent producers.
+pub fn is_full(total: &AtomicUsize, state_bytes: usize) -> bool {
+    total.load(Ordering::Relaxed) >= state_bytes / PRODUCER_BYTES
 }
 
 /// One partition's part of the total, which it gives back when it is dropped.

@@ -12,6 +12,7 @@ mod failed_write;
 
 use bytes::Bytes;
 
+use super::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS};
 use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
@@ -31,11 +32,6 @@ use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::log::Appended;
 use failed_write::CaughtUp;
-
-/// The interval between checks for idle producers.
-pub(super) const EXPIRY_MS: i64 = 600_000;
-/// The same interval while the partition is at its producer limit.
-const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
 
 /// The seal that a damaged partition reports. Its log end is unknown, so the seal covers every offset.
 pub(super) const SEALED_DAMAGED: SealState = SealState::Durable(Offset::MAX);

@@ -50,6 +50,11 @@ pub struct BodySize {
     pub work_bytes: usize,
 }
 
+/// Returns [`BodySize::work_bytes`] of a request with this many elements and strings of ordinary length.
+pub fn work_bytes_of(elements: usize) -> usize {
+    elements.saturating_mul(ELEMENT_WORK_BYTES + ELEMENT_WORK_BYTES / 8)
+}
+
 /// Checks the body of a request in a supported version. After an error the caller closes the connection (V-104).
 pub fn check(api: Api, version: i16, body: &[u8]) -> Result<BodySize, Malformed> {
     Walk::through(api, version, body, &mut |_, _| {})

@@ -367,7 +367,7 @@ impl Process {
                 let number = tx.attempt;
                 self.tx = None;
                 let is_classic = context.swarm.protocol_of(self.who) == TxnProtocol::Classic;
-                if self.unsure && is_classic && *outcome == Outcome::Abort && context.dice.once_in(2) {
+                if is_classic && *outcome == Outcome::Abort && context.swarm.lost > 0 && context.dice.once_in(3) {
                     self.rewind(number, context.history);
                 }
             }
@@ -380,10 +380,16 @@ impl Process {
         }
     }
 
-    /// Keeps the epoch after an abort, and takes every unacknowledged batch for one that never arrived, as librdkafka can.
+    /// Keeps the epoch after an abort, and takes the last batch and all unacknowledged ones for batches that never
+    /// arrived, as librdkafka can.
     fn rewind(&mut self, attempt: usize, history: &mut History) {
-        let batches = history.attempts[attempt].batches.iter().rev().map(|batch| history.of(*batch));
-        self.sequences.extend(batches.filter(|batch| batch.acked.is_none()).map(|batch| (batch.part, batch.sequence)));
+        for (from_end, batch) in
+            history.attempts[attempt].batches.iter().rev().map(|batch| history.of(*batch)).enumerate()
+        {
+            if from_end == 0 || batch.acked.is_none() {
+                self.sequences.insert(batch.part, batch.sequence);
+            }
+        }
         (history.attempts[attempt].rewound, self.unsure) = (true, false);
     }
 
