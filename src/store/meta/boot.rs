@@ -8,6 +8,7 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
+use super::redo::KnownRows;
 use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
 use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::engine::log::Incarnations;
@@ -126,6 +127,7 @@ impl Meta {
             journal: None,
             redo: None,
             checksum,
+            known: KnownRows::default(),
             this_boot: Arc::default(),
         };
         Ok((meta, Boot { cache, ..boot }, wal))

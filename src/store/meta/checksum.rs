@@ -1,7 +1,7 @@
 //! The checksum of `meta.db`. SQLite checks the shape of its pages, but not their contents.
 //!
 //! It is the sum of one value for each row, so a commit only subtracts the rows that it replaces and adds the new ones.
-//! A row that is damaged when it is replaced takes a wrong value out of the sum, so that damage is noticed too. Startup
+//! A row that is damaged when it is read for that takes a wrong value out of the sum, so that damage is noticed too. Startup
 //! adds up all rows. Nothing is read from `meta.db` after that, so no answer can come from a damaged row.
 
 use rusqlite::types::{ToSqlOutput, ValueRef};
@@ -93,6 +93,11 @@ impl Checksum {
         self.sum = self.sum.wrapping_sub(value_of(table, row));
     }
 
+    /// Replaces what some rows count for.
+    pub(super) fn exchange(&mut self, before: u64, after: u64) {
+        self.sum = self.sum.wrapping_sub(before).wrapping_add(after);
+    }
+
     /// Each value must have the type of its column, because SQLite would convert it otherwise.
     pub(super) fn add(&mut self, table: &str, row: &[ValueRef<'_>]) {
         self.sum = self.sum.wrapping_add(value_of(table, row));
@@ -154,7 +159,7 @@ fn sum_of_table(db: &Connection, table: &str) -> Result<u64, Error> {
     sum_of(db, Selection { table, query: &query, key: &[] })
 }
 
-fn sum_of(db: &Connection, rows: Selection<'_>) -> Result<u64, Error> {
+pub(super) fn sum_of(db: &Connection, rows: Selection<'_>) -> Result<u64, Error> {
     let mut statement = db.prepare_cached(rows.query)?;
     for (index, value) in (1..=statement.parameter_count()).zip(rows.key) {
         statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(*value))?;
@@ -170,7 +175,7 @@ fn sum_of(db: &Connection, rows: Selection<'_>) -> Result<u64, Error> {
 }
 
 /// A row's value is 2³² plus the CRC-32C of its table's name and its columns, so the sum counts the rows too.
-fn value_of(table: &str, row: &[ValueRef<'_>]) -> u64 {
+pub(super) fn value_of(table: &str, row: &[ValueRef<'_>]) -> u64 {
     let mut bytes = Vec::with_capacity(256);
     bytes.extend_from_slice(table.as_bytes());
     for value in row {

@@ -73,13 +73,13 @@ impl Meta {
         let row = transaction.query_row("SELECT id, applied FROM journal", [], |row| Ok([row.get(0)?, row.get(1)?]));
         let [id, applied] = row.map_err(failed)?.map(i64::cast_unsigned);
         let mut row = JournalRow { id, applied };
-        let mut checksum = self.checksum;
+        let (mut checksum, mut known) = (self.checksum, redo::KnownRows::default());
         journal_groups.each_redo(|commit| match redo::number(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
             Some(number) if number <= row.applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
             Some(number) if number <= row.applied.saturating_add(1) => {
                 checksum.commits = checksum.commits.saturating_add(u64::from(number > row.applied));
-                redo::execute(&transaction, commit, &mut checksum).map_err(refused)?;
+                redo::execute(&transaction, commit, &mut checksum, &mut known).map_err(refused)?;
                 row = row.set_applied(&transaction, row.applied.max(number), &mut checksum).map_err(refused)?;
                 Ok(())
             }

@@ -110,6 +110,7 @@ pub struct Meta {
     journal: Option<JournalRow>,
     redo: Option<Vec<u8>>,
     checksum: Checksum,
+    known: redo::KnownRows,
     this_boot: Arc<ThisBoot>,
 }
 
@@ -148,7 +149,7 @@ impl Meta {
                 boot::write_epoch(&self.db, rows)
             })?;
         }
-        redo::execute(&self.db, &commit, &mut checksum)?;
+        redo::execute(&self.db, &commit, &mut checksum, &mut self.known)?;
         let journal = self.journal.map(|row| row.set_applied(&self.db, number, &mut checksum)).transpose()?;
         checksum.store(&self.db)?;
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
@@ -161,6 +162,9 @@ impl Meta {
 impl CoordinatorStore for Meta {
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
         let applied = self.apply(rows).map_err(|error| write_error(&*self.disk, "commit", &error));
+        if applied.is_err() {
+            self.known = redo::KnownRows::default();
+        }
         if !self.db.is_autocommit() {
             self.db
                 .execute_batch("ROLLBACK")

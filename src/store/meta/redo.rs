@@ -1,13 +1,15 @@
 //! Encodes a commit as a list of numbered statements. SQLite runs the list at once, and again from the journal if its
 //! write-ahead log has lost the commit.
 
+use std::collections::BTreeMap;
+
 use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
 use self::Leaves::{Nothing, OnlyRow, Row};
 use super::body;
-use super::checksum::{Checksum, Selection};
+use super::checksum::{Checksum, Selection, sum_of, value_of};
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::engine::fields::{Reader, Writer};
 
@@ -115,26 +117,77 @@ pub(super) fn number(commit: &[u8]) -> Option<u64> {
     Reader::versioned(commit, VERSION)?.u64()
 }
 
+/// What the rows that were written last count for in the checksum, by table and key. It spares a commit from reading each
+/// row that it replaces. It must be emptied when a commit fails.
+#[derive(Default)]
+pub(super) struct KnownRows(BTreeMap<Vec<u8>, u64>);
+
+const MAX_KNOWN_ROWS: usize = 2_048;
+const MAX_KNOWN_KEY_BYTES: usize = 128;
+
+impl KnownRows {
+    /// Records a row's new value, which is `None` for a deleted row, and returns the one before if it is known.
+    fn replace(&mut self, key: &[u8], value: Option<u64>) -> Option<u64> {
+        let Some(value) = value else { return self.0.remove(key) };
+        if let Some(known) = self.0.get_mut(key) {
+            return Some(std::mem::replace(known, value));
+        }
+        if self.0.len() >= MAX_KNOWN_ROWS {
+            self.0.clear();
+        }
+        if key.len() <= MAX_KNOWN_KEY_BYTES {
+            self.0.insert(key.to_vec(), value);
+        }
+        None
+    }
+}
+
+/// Returns how many parameters are the key, for the tables that every transaction writes. No statement changes their rows
+/// other than by that key.
+fn key_columns(table: &str) -> Option<usize> {
+    match table {
+        "txn" | "owed" | "client" => Some(1),
+        "offset" => Some(2),
+        _ => None,
+    }
+}
+
 /// Runs an encoded commit inside the caller's transaction.
-pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -> Result<(), Error> {
+pub(super) fn execute(
+    db: &Connection,
+    commit: &[u8],
+    checksum: &mut Checksum,
+    known: &mut KnownRows,
+) -> Result<(), Error> {
     let mut from = Reader::versioned(commit, VERSION).ok_or(Error::InvalidQuery)?;
     from.u64();
-    let mut values = Vec::new();
-    while let Some(number) = from.u8() {
+    let (mut values, mut key, mut next) = (Vec::with_capacity(9), Vec::with_capacity(MAX_KNOWN_KEY_BYTES), from.u8());
+    while let Some(number) = next {
         let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
-        let mut statement = db.prepare_cached(sql)?;
-        values.clear();
-        for index in 1..=statement.parameter_count() {
-            let value = value(&mut from).ok_or(Error::InvalidQuery)?;
-            statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value))?;
-            values.push(value);
-        }
-        checksum.subtract_stored(db, Selection { table, query, key: &values })?;
-        let changed = statement.raw_execute()?;
-        match leaves {
-            Row => checksum.add(table, &values),
-            OnlyRow if changed > 0 => checksum.add(table, &[&[Integer(1)], values.as_slice()].concat()),
-            OnlyRow | Nothing => {}
+        let (mut statement, key_columns) = (db.prepare_cached(sql)?, key_columns(table));
+        while next == Some(number) {
+            values.clear();
+            key.clear();
+            let row = from.rest();
+            for index in 1..=statement.parameter_count() {
+                let value = value(&mut from).ok_or(Error::InvalidQuery)?;
+                statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value))?;
+                values.push(value);
+                if Some(index) == key_columns {
+                    key.extend_from_slice(table.as_bytes());
+                    key.extend_from_slice(row.split_at(row.len() - from.rest().len()).0);
+                }
+            }
+            let after = matches!(leaves, Row).then(|| value_of(table, &values));
+            let before = match key_columns.and_then(|_| known.replace(&key, after)) {
+                Some(before) => before,
+                None => sum_of(db, Selection { table, query, key: &values })?,
+            };
+            checksum.exchange(before, after.unwrap_or(0));
+            if statement.raw_execute()? > 0 && matches!(leaves, OnlyRow) {
+                checksum.add(table, &[&[Integer(1)], values.as_slice()].concat());
+            }
+            next = from.u8();
         }
     }
     Ok(())
