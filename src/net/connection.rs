@@ -66,15 +66,15 @@ where
         requests::read(FrameReader::new(read, &activity, &peer.state.presence), session, peer, net, sender, shutdown);
     let writing = responses::write(write, receiver, peer, net, &activity);
     tokio::pin!(reading, writing);
-    let both = async {
-        tokio::select! {
-            biased;
-            reason = &mut writing => Break(reason),
-            reason = &mut reading => Continue(reason),
-            () = activity.idle(net.limits.idle_timeout()) => Break(CloseReason::Idle(net.limits.idle_timeout())),
-        }
+    let idle = async {
+        activity.idle(net.limits.idle_timeout()).await;
+        Break(CloseReason::Idle(net.limits.idle_timeout()))
     };
-    let reason = match repolled(pin!(both)).await {
+    let ended = {
+        let (written, read) = (async { Break((&mut writing).await) }, async { Continue((&mut reading).await) });
+        first_of([pin!(written), pin!(read), pin!(idle)]).await
+    };
+    let reason = match ended {
         Break(reason) => return reason,
         Continue(reason) => reason,
     };
@@ -100,43 +100,55 @@ where
     }
 }
 
-/// After this many consecutive polls the task yields to others.
+/// After this many rounds of polls in a row the task yields to others.
 const MAX_POLLS: usize = 8;
 
-enum PollState {
-    Polling,
-    Woken,
-    Waiting(Waker),
+/// The parts of a task that were woken, and whom to tell.
+struct Woken {
+    parts: u8,
+    /// `None` while the task is being polled.
+    task: Option<Waker>,
 }
 
-struct Relay(Mutex<PollState>);
+struct PartWaker(Arc<Mutex<Woken>>, u8);
 
-impl Wake for Relay {
+impl Wake for PartWaker {
     fn wake(self: Arc<Self>) {
-        let before = std::mem::replace(&mut *self.0.lock(), PollState::Woken);
-        if let PollState::Waiting(task) = before {
-            task.wake();
-        }
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        let task = {
+            let mut woken = self.0.lock();
+            woken.parts |= self.1;
+            woken.task.take()
+        };
+        task.into_iter().for_each(Waker::wake);
     }
 }
 
-/// Polls a future again at once when it has woken itself.
+/// Returns the output of the first future to complete. It polls only those that were woken, in order, and does so again at
+/// once if they have woken each other.
 ///
 /// The two halves of a connection wake each other twice for every request. Tokio treats that as a yield, so it queues
 /// the task and wakes another worker thread to steal it, which costs more than most requests.
-async fn repolled<F: Future>(mut future: Pin<&mut F>) -> F::Output {
-    let relay = Arc::new(Relay(Mutex::new(PollState::Polling)));
-    let waker = Waker::from(Arc::clone(&relay));
+async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> T {
+    let woken = Arc::new(Mutex::new(Woken { parts: u8::MAX, task: None }));
+    let wakers = [1, 2, 4].map(|bit| (bit, Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit)))));
     poll_fn(|task| {
         for _ in 0..MAX_POLLS {
-            *relay.0.lock() = PollState::Polling;
-            if let ready @ Poll::Ready(_) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
-                return ready;
-            }
-            let mut state = relay.0.lock();
-            if matches!(*state, PollState::Polling) {
-                *state = PollState::Waiting(task.waker().clone());
+            let due = {
+                let mut woken = woken.lock();
+                woken.task = (woken.parts == 0).then(|| task.waker().clone());
+                std::mem::take(&mut woken.parts)
+            };
+            if due == 0 {
                 return Poll::Pending;
+            }
+            for (part, (_, waker)) in parts.iter_mut().zip(&wakers).filter(|(_, (bit, _))| due & bit != 0) {
+                if let ready @ Poll::Ready(_) = part.as_mut().poll(&mut Context::from_waker(waker)) {
+                    return ready;
+                }
             }
         }
         task.waker().wake_by_ref();
@@ -150,16 +162,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_self_waking_future_is_repolled_up_to_the_limit() {
+    fn only_the_part_that_woke_itself_is_polled_again_up_to_the_limit() {
         for (wakes, is_ready) in [(MAX_POLLS - 1, true), (MAX_POLLS, false)] {
-            let mut left = 0..wakes;
-            let future = pin!(poll_fn(|context| {
+            let (mut left, others) = (0..wakes, AtomicU64::new(0));
+            let busy = poll_fn(|context| {
                 context.waker().wake_by_ref();
                 left.next().map_or(Poll::Ready(()), |_| Poll::Pending)
-            }));
-            let task = Arc::new(Relay(Mutex::new(PollState::Polling)));
-            let polled = pin!(repolled(future)).poll(&mut Context::from_waker(&Arc::clone(&task).into()));
-            assert_eq!((polled.is_ready(), matches!(*task.0.lock(), PollState::Woken)), (is_ready, !is_ready));
+            });
+            let other = || {
+                poll_fn(|_| {
+                    others.fetch_add(1, Ordering::Relaxed);
+                    Poll::Pending
+                })
+            };
+            let task = Arc::new(Mutex::new(Woken { parts: 0, task: None }));
+            let waker = Waker::from(Arc::new(PartWaker(Arc::clone(&task), 1)));
+            let polled =
+                pin!(first_of([pin!(other()), pin!(busy), pin!(other())])).poll(&mut Context::from_waker(&waker));
+            let seen = (polled.is_ready(), task.lock().parts == 1, others.load(Ordering::Relaxed));
+            assert_eq!(seen, (is_ready, !is_ready, 2));
         }
     }
 }
