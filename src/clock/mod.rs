@@ -51,6 +51,14 @@ impl Clock {
         }
     }
 
+    /// Reads only the monotonic clock.
+    pub fn mono_ms(&self) -> i64 {
+        match &self.0 {
+            ClockSource::System { start } => whole_ms(start.elapsed()),
+            ClockSource::Manual(manual) => manual.now.lock().mono_ms,
+        }
+    }
+
     /// Returns monotonic time at full resolution. Use it for measurements, never for decisions.
     pub fn exact(&self) -> Duration {
         match &self.0 {
@@ -65,7 +73,7 @@ impl Clock {
     pub fn sleep_until(&self, deadline_ms: i64) -> Option<Duration> {
         match &self.0 {
             ClockSource::System { .. } => {
-                let left_ms = deadline_ms.saturating_sub(self.now().mono_ms);
+                let left_ms = deadline_ms.saturating_sub(self.mono_ms());
                 Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or(0)))
             }
             ClockSource::Manual(_) => None,

@@ -114,11 +114,13 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Merges the upper layer into the base and returns the changes.
+    #[inline]
     pub fn commit(&mut self) -> Vec<RowChange<K, V>> {
         // Most tables are unchanged in most turns.
-        if self.uncommitted.is_empty() {
-            return Vec::new();
-        }
+        if self.uncommitted.is_empty() { Vec::new() } else { self.merge() }
+    }
+
+    fn merge(&mut self) -> Vec<RowChange<K, V>> {
         let mut changes = Vec::with_capacity(self.uncommitted.len());
         for (key, row) in std::mem::take(&mut self.uncommitted) {
             let exists = row.is_some();

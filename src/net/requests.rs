@@ -202,7 +202,7 @@ pub(super) fn parse_request(
     let malformed = |client: Option<&str>, why| CloseReason::Malformed { api, version, client: shorten(client), why };
     let head = header::take_request(api, version, &mut body).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
-    // A consumer cannot split its requests, so one may name everything that exists, also above the limits.
+    // A consumer cannot split its requests, so any request may be as large as one that names all that exists.
     let exceeds_catalog = || passed.work_bytes > guard::work_bytes_of(net.service.catalog_entries());
     if passed.decoded_bytes > net.limits.decoded_bytes
         || passed.work_bytes > net.limits.max_work_bytes() && exceeds_catalog()

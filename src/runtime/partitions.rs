@@ -6,12 +6,12 @@
 
 mod damage;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::clock::Clock;
 use crate::engine::batch::Header;
@@ -49,15 +49,14 @@ pub struct Slot {
 
 impl Slot {
     fn take_messages(&self) -> Vec<PartitionMessage> {
-        self.mailbox.lock().messages.drain(..).collect()
+        std::mem::take(&mut self.mailbox.lock().messages)
     }
 
     /// Returns unhandled messages to the front of the mailbox.
     fn put_back(&self, messages: Vec<PartitionMessage>) {
         let mut mailbox = self.mailbox.lock();
-        for message in messages.into_iter().rev() {
-            mailbox.messages.push_front(message);
-        }
+        let later = std::mem::replace(&mut mailbox.messages, messages);
+        mailbox.messages.extend(later);
     }
 
     /// Ends a turn. The slot stays scheduled if messages have arrived meanwhile.
@@ -72,8 +71,20 @@ impl Slot {
     /// Adds a message and marks the slot as scheduled. Returns whether it was scheduled before.
     fn enqueue(&self, message: PartitionMessage) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
-        mailbox.messages.push_back(message);
+        mailbox.messages.push(message);
         std::mem::replace(&mut mailbox.scheduled, Scheduled::Yes)
+    }
+
+    /// Adds a message that may wait. Returns whether the caller must queue [`Work::Bulk`].
+    fn enqueue_bulk(&self, message: PartitionMessage) -> bool {
+        let mut mailbox = self.mailbox.lock();
+        mailbox.messages.push(message);
+        mailbox.change(Scheduled::No, Scheduled::Bulk)
+    }
+
+    /// Returns whether the caller of [`Work::Bulk`] still has to run the turn.
+    fn claim_bulk(&self) -> bool {
+        self.mailbox.lock().change(Scheduled::Bulk, Scheduled::Yes)
     }
 }
 
@@ -93,12 +104,14 @@ pub enum Pool {
 
 enum Work {
     Turn(Arc<Slot>),
+    /// A turn, unless another message has taken it over by then.
+    Bulk(Arc<Slot>),
     Flush(Arc<Slot>, Box<PendingFlush>),
 }
 
 #[derive(Default)]
 struct Mailbox {
-    messages: VecDeque<PartitionMessage>,
+    messages: Vec<PartitionMessage>,
     scheduled: Scheduled,
 }
 
@@ -106,7 +119,20 @@ struct Mailbox {
 enum Scheduled {
     #[default]
     No,
+    /// The turn waits in [`Pool::Files`], and the sender of any other message takes it over.
+    Bulk,
     Yes,
+}
+
+impl Mailbox {
+    /// Returns whether the state was `from`.
+    fn change(&mut self, from: Scheduled, to: Scheduled) -> bool {
+        let is_changed = self.scheduled == from;
+        if is_changed {
+            self.scheduled = to;
+        }
+        is_changed
+    }
 }
 
 /// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
@@ -350,14 +376,14 @@ impl Partitions {
     /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
     pub fn send_bulk(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else { return self.send(part, message, router) };
-        if slot.enqueue(message) == Scheduled::No {
-            self.file_work.push(Work::Turn(slot));
+        if slot.enqueue_bulk(message) {
+            self.file_work.push(Work::Bulk(slot));
         }
     }
 
     fn schedule(&self, slot: &Arc<Slot>, message: PartitionMessage) {
         let is_drop = matches!(message, PartitionMessage::Drop);
-        if slot.enqueue(message) == Scheduled::No {
+        if slot.enqueue(message) != Scheduled::Yes {
             self.queue_turn(slot, is_drop);
         }
     }
@@ -378,9 +404,9 @@ impl Partitions {
         if slot.enqueue(message) == Scheduled::Yes {
             return;
         }
-        let mut now = self.clock.now();
         for _ in 0..INLINE_TURNS {
-            let messages = slot.take_messages();
+            let (messages, now) = (slot.take_messages(), self.clock.now());
+            let writes = messages.iter().any(|message| message.light_bytes() != Some(0));
             if !self.allows_inline(now)
                 || !slot.lifecycle.try_lock().is_some_and(|lifecycle| lifecycle.is_light(&messages, now))
             {
@@ -392,7 +418,9 @@ impl Partitions {
                 Ok(Some(flush)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(flush))),
                 Err(error) => return router.broken(&error),
             }
-            now = self.ran_inline(now);
+            if writes {
+                self.ran_inline(now);
+            }
             if slot.release() == Scheduled::No {
                 return;
             }
@@ -405,14 +433,13 @@ impl Partitions {
         now.mono_ms >= self.inline_from_mono_ms.load(Ordering::Relaxed)
     }
 
-    /// Records the end of a sender's turn, and returns the current time.
-    pub(super) fn ran_inline(&self, began: Now) -> Now {
-        let now = self.clock.now();
-        let took_ms = now.mono_ms - began.mono_ms;
+    /// Records the end of a sender's turn that has written to a file.
+    pub(super) fn ran_inline(&self, began: Now) {
+        let mono_ms = self.clock.mono_ms();
+        let took_ms = mono_ms - began.mono_ms;
         if took_ms >= STALL_MS {
-            self.inline_from_mono_ms.store(now.mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
+            self.inline_from_mono_ms.store(mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
         }
-        now
     }
 
     /// Runs turns and flushes until the queue is closed. Each partition has one turn and one flush under way at a time,
@@ -436,6 +463,8 @@ impl Partitions {
         for work in std::iter::once(first).chain(std::iter::from_fn(|| self.queue(pool).take())) {
             let done = match work {
                 Work::Turn(slot) => self.turn_and_sync(&slot, router),
+                Work::Bulk(slot) if slot.claim_bulk() => self.turn_and_sync(&slot, router),
+                Work::Bulk(_) => Ok(()),
                 Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
             };
             if let Err(error) = done {
@@ -462,17 +491,17 @@ impl Partitions {
         router: &Router,
     ) -> Result<Option<PendingFlush>, StoreError> {
         let writing = self.settings.backups.writing();
-        if slot.lifecycle.lock().is_unloaded() {
-            self.finish_drops(&slot.dir);
-        }
         let mut lifecycle = slot.lifecycle.lock();
+        if lifecycle.is_unloaded() {
+            MutexGuard::unlocked(&mut lifecycle, || self.finish_drops(&slot.dir));
+        }
         let was_damaged = lifecycle.why_damaged().is_some();
         let mut turn = lifecycle.turn(messages, now)?;
         self.record_damage(&lifecycle, was_damaged);
         if lifecycle.waits_for_space() {
             self.waiting_for_space.lock().insert(lifecycle.part());
         }
-        if slot.shared.published().availability == Availability::Gone {
+        if !lifecycle.is_loaded() && slot.shared.published().availability == Availability::Gone {
             self.forget_deleted(slot);
         }
         drop(lifecycle);

@@ -220,19 +220,12 @@ fn the_first_request_that_waits_for_response_memory_holds_no_budget() {
         DescribeGroupsRequest::default().with_groups((0..count).map(|at| text(&long(at, bytes)).into()).collect())
     };
     let (mut slow, mut waiting, large) = (server.connect(), server.connect(), describe(250, 30_000));
-    let started = |count: f64| {
-        let started = || {
-            server
-                .metrics()?
-                .remove("oncelog_requests_total{api=\"DescribeGroups\"}")
-                .filter(|started| *started >= count)
-        };
-        eventually("the request starts", started);
-    };
+    let metric = |name: &str| eventually("the metrics", || server.metrics()).remove(name).unwrap_or(0.0);
     let unread = slow.send(0, &large);
-    started(1.0);
+    eventually("the response", || (metric("oncelog_requests_total{api=\"DescribeGroups\"}") > 0.0).then_some(()));
+    let read_before = metric("oncelog_request_queue_seconds_count");
     let queued = waiting.send(0, &describe(3_000, 1));
-    started(2.0);
+    eventually("the request", || (metric("oncelog_request_queue_seconds_count") > read_before).then_some(()));
     let names = (0..7_000).map(|number| text(&long(number, 1)).into()).collect();
     let deleted = server.connect().call(5, &DeleteTopicsRequest::default().with_topic_names(names));
     assert_eq!(deleted.responses.len(), 7_000);

@@ -179,10 +179,12 @@ pub fn checksum(batch: &[u8]) -> u32 {
     batch.get(CHECKSUMMED_FROM..).map_or(0, crc32c::crc32c)
 }
 
+#[inline]
 fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..at.checked_add(N)?)?.try_into().ok()
 }
 
+#[inline]
 fn put(bytes: &mut [u8], at: usize, value: &[u8]) {
     if let Some(target) = bytes.get_mut(at..at.saturating_add(value.len())) {
         target.copy_from_slice(value);

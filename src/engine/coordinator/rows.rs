@@ -146,7 +146,8 @@ impl Rows {
     }
 
     pub fn clear(&mut self) {
-        self.changes.clear();
-        self.unstaged.clear();
+        if !self.is_empty() {
+            *self = Self::default();
+        }
     }
 }

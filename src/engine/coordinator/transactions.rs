@@ -141,14 +141,14 @@ impl CoordinatorState {
             return Err(Refusal::ConcurrentTransactions);
         }
         let txn = txn.clone();
-        let existing: BTreeSet<PartitionId> = txn.ongoing().map(|ongoing| (*ongoing.parts).clone()).unwrap_or_default();
+        let is_new = |part: &PartitionId| txn.ongoing().is_none_or(|ongoing| !ongoing.parts.contains(part));
         let fresh_number = self.next_order();
         let next = txn.add(producer, addition, fresh_number, now)?;
         let growth = next.as_ref().map_or(0, |next| open_bytes(id, next).saturating_sub(open_bytes(id, &txn)));
         self.admit_open(id, growth)?;
         let number = next.as_ref().unwrap_or(&txn).ongoing().map_or(0, |ongoing| ongoing.number);
         let parts: Vec<PartitionId> = match addition {
-            Addition::Parts(parts) => parts.difference(&existing).copied().collect(),
+            Addition::Parts(parts) => parts.iter().copied().filter(is_new).collect(),
             Addition::Group(_) => Vec::new(),
         };
         let mut first_ever: Vec<PartitionId> = parts.clone();
@@ -401,17 +401,16 @@ impl CoordinatorState {
     /// Frees the transactional id and publishes its offsets if every marker is synced or deferred. Returns true if this
     /// call completed the transaction.
     pub fn complete_if_ready(&mut self, decision_id: u64, now: Now) -> bool {
-        let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return false };
-        if decision.defer_parked(now.mono_ms) {
-            self.pending_markers.put(decision_id, decision.clone());
-        }
+        let Some(decision) = self.pending_markers.get_mut(decision_id) else { return false };
+        decision.defer_parked(now.mono_ms);
         if !decision.is_complete() || self.completing.get(&decision.id) != Some(&decision_id) {
             return false;
         }
-        for (key, committed) in &decision.offsets {
+        let (id, offsets) = (decision.id.clone(), decision.offsets.clone());
+        for (key, committed) in &offsets {
             self.publish_offset(key, committed);
         }
-        self.completing.remove(decision.id);
+        self.completing.remove(id);
         true
     }
 

@@ -23,8 +23,8 @@ pub(super) struct RetainedBatch {
     pub(super) offset_delta: i32,
     /// The broker's time at arrival, which is the batch's LogAppendTime.
     pub(super) arrived_wall_ms: i64,
-    /// Whether its transaction is known to have committed. Snapshots leave this out, because a late copy cannot outlive
-    /// the process that its connection led to.
+    /// Whether its transaction is known to have committed. Snapshots leave this out, so after one is loaded a late copy is
+    /// refused. Nobody waits for its answer.
     pub(super) is_committed: bool,
 }
 

@@ -194,13 +194,12 @@ impl PendingMarkers {
         now.ms_since(self.decided_wall_ms, self.since_mono_ms)
     }
 
-    /// Defers the parked markers once their timeout has passed. Returns true if there were any.
-    pub fn defer_parked(&mut self, now_mono_ms: i64) -> bool {
-        if now_mono_ms < self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS) {
-            return false;
+    /// Defers the parked markers once their timeout has passed.
+    pub fn defer_parked(&mut self, now_mono_ms: i64) {
+        if now_mono_ms >= self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS) {
+            let parked = self.parts.values_mut().filter(|part| part.state == MarkerState::Parked);
+            parked.for_each(|part| part.state = MarkerState::Deferred);
         }
-        let parked = self.parts.values_mut().filter(|part| part.state == MarkerState::Parked);
-        parked.map(|part| part.state = MarkerState::Deferred).count() > 0
     }
 
     /// Whether every marker is on disk or deferred, so that the producer may begin its next transaction.

@@ -348,9 +348,10 @@ fn completion_and_deadline_of_pending_markers() {
         assert_eq!((pending.all_synced(), pending.deadline_mono_ms()), (*done, *deadline), "{states:?}");
     }
     let mut parked = decision(&[MarkerState::Parked, due(9_000)]);
-    assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS - 1));
-    assert!(parked.defer_parked(100 + PARKED_TIMEOUT_MS));
-    assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS), "once");
+    let before = parked.clone();
+    parked.defer_parked(100 + PARKED_TIMEOUT_MS - 1);
+    assert_eq!(parked, before);
+    parked.defer_parked(100 + PARKED_TIMEOUT_MS);
     assert_eq!(parked.deadline_mono_ms(), Some(9_000), "a deferred marker has no timer");
     let requested: Vec<PartitionId> = decision(&[due(100), due(101)]).due(100).map(|(part, _)| part).collect();
     assert_eq!(requested, [PartitionId(0)]);

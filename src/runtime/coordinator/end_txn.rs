@@ -448,6 +448,7 @@ impl Coordinator {
         for decision_id in self.state.due(now.mono_ms).into_iter().filter_map(decision_of) {
             let Some(pending) = self.state.pending_markers.get(&decision_id).cloned() else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;
+            let send = if is_wide { Outgoing::Bulk } else { Outgoing::Partition };
             for (part, marker) in pending.due(now.mono_ms) {
                 let tries = match marker.state {
                     MarkerState::Due { tries, .. } => tries,
@@ -461,7 +462,7 @@ impl Coordinator {
                     // This marker must wait for its decision's flush, because startup removes a marker without a
                     // decision only from partitions that are stored as transactional.
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
-                    turn.held.push(if is_wide { Outgoing::Bulk } else { Outgoing::Partition }(part, message));
+                    turn.held.push(send(part, message));
                 } else {
                     turn.bulk.extend(is_wide.then_some(part));
                     turn.markers.entry(part).or_default().push((decision_id, request));

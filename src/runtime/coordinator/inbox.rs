@@ -133,7 +133,7 @@ impl Inbox {
     fn wait_for_work(&self, owner: Box<Coordinator>) -> Option<(Box<Coordinator>, Vec<CoordinatorMessage>, bool)> {
         let (deadline, idle) = (owner.deadline_mono_ms(), Duration::from_millis(IDLE_MS.into()));
         let wait = deadline.and_then(|at| self.clock.sleep_until(at)).map_or(idle, |until| until.min(idle));
-        let wakes_mono_ms = deadline.unwrap_or(i64::MAX).min(self.clock.now().mono_ms.saturating_add(IDLE_MS.into()));
+        let wakes_mono_ms = deadline.unwrap_or(i64::MAX).min(self.clock.mono_ms().saturating_add(IDLE_MS.into()));
         let mut state = self.state.lock();
         (state.owner, state.wakes_mono_ms, state.inline_turns) = (Some(owner), wakes_mono_ms, 0);
         let was_quiet = state.messages.is_empty() && self.changed.wait_for(&mut state, wait).timed_out();

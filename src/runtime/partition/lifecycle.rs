@@ -256,6 +256,9 @@ impl Lifecycle {
             self.drop_files();
             messages.splice(0..0, std::mem::take(&mut self.unanswered));
         }
+        if self.is_loaded() && self.seals.is_empty() && self.backlog.is_empty() {
+            return self.turn_open(messages, now);
+        }
         let (messages, configured) = self.configure(messages);
         if configured && messages.is_empty() {
             return Ok(PartitionTurn::default());

@@ -383,7 +383,11 @@ impl PartitionOwner {
             turn.at_once.extend(publish_flushed(&self.shared, view));
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
-            let batches = is_small.then(|| buffer.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());
+            let batches = is_small.then(|| {
+                let mut copy = Vec::with_capacity(usize::try_from(appended.bytes).unwrap_or(0));
+                buffer.batches.iter().flat_map(Pieces::pieces).for_each(|piece| copy.extend_from_slice(piece));
+                copy
+            });
             let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
             let is_point = |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::Checkpoint(..)));
             let needs_rows = is_transactional || turn.at_once.iter().any(is_point);

@@ -98,9 +98,14 @@ struct Client {
     last: Option<(i32, i32, bool)>,
     txn_no: u64,
     added: bool,
-    /// The last batch is in a transaction that is open, or that has aborted.
-    is_open: bool,
-    is_aborted: bool,
+    /// The state of the last batch's transaction, if it has one.
+    fate: Option<Fate>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Fate {
+    Open,
+    Ended(Outcome),
 }
 
 struct Model {
@@ -134,7 +139,7 @@ impl Model {
             let client = self.client(id);
             client.next = header.last_sequence().wrapping_add(1) & i32::MAX;
             client.last = Some((sequence, count, transactional));
-            (client.is_open, client.is_aborted) = (transactional, false);
+            client.fate = transactional.then_some(Fate::Open);
         }
         answer
     }
@@ -166,8 +171,10 @@ impl Model {
             "a marker is written once"
         );
         let client = self.client(id);
-        client.is_aborted |= client.is_open && outcome == Outcome::Abort;
-        (client.added, client.is_open) = (false, false);
+        if client.fate == Some(Fate::Open) {
+            client.fate = Some(Fate::Ended(outcome));
+        }
+        client.added = false;
         if bump {
             self.bump(id);
         }
@@ -197,7 +204,7 @@ impl Model {
                     return;
                 };
                 let answer = self.send(id, sequence, count, transactional);
-                let wanted_repeat = !transactional || client.added && !client.is_aborted;
+                let wanted_repeat = !transactional || client.added && client.fate != Some(Fate::Ended(Outcome::Abort));
                 assert_eq!(matches!(answer, Expected::Repeat(_)), wanted_repeat, "{action:?}: P5");
             }
             Action::Add(id) => {
