@@ -257,14 +257,14 @@ fn a_deleted_partition_is_removed_before_its_directory_is_reused() {
         Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
     partitions.add(parts[0], source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap());
-    partitions.finish_drops("T-0".as_ref());
+    partitions.finish_drops("t-0".as_ref());
     assert!(harness.has("t-0"), "it is in service");
     // The message waits: there are no threads here.
     partitions.remove(&parts);
     partitions.finish_drops("t-1".as_ref());
     assert!(harness.has("t-0"), "only a partition with the same directory waits for it");
-    partitions.finish_drops("t-0".as_ref());
-    assert!(!harness.has("t-0"));
+    partitions.finish_drops("t-0".to_uppercase().as_ref());
+    assert!(!harness.has("t-0"), "the volume may ignore case");
 }
 
 #[test]
