@@ -107,7 +107,7 @@ impl Call {
         self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting(wait))
     }
 
-    /// Reserves up to `wanted` bytes for records. See [`Reads::reserve`](crate::runtime::log_reads::Reads::reserve).
+    /// Reserves a [fair share](crate::runtime::log_reads::Reads::fair_share) of `wanted` bytes for records.
     pub(super) async fn reserve_records(&self, ctx: &Ctx, wanted: usize) -> Reserved {
         self.reserve_batch(ctx, ctx.broker.reads().fair_share(wanted)).await
     }

@@ -84,13 +84,8 @@ impl Reads {
         }
     }
 
-    /// Reserves up to `wanted` bytes. It takes at most half of the free memory, so that a few large reads cannot block
-    /// all others, and waits only if less than the minimum is free.
-    pub async fn reserve(&self, wanted: usize) -> Reserved {
-        self.reserve_exact(self.fair_share(wanted)).await
-    }
-
-    /// How much of `wanted` [`reserve`](Self::reserve) would take.
+    /// Returns how much of `wanted` a reader should reserve. That is at most half of the free memory, so that a few large
+    /// reads cannot block all others, and makes it wait only if less than the minimum is free.
     pub fn fair_share(&self, wanted: usize) -> usize {
         let least = MIN_RESERVED_BYTES.min(self.memory_bytes / 8);
         wanted.min((self.memory.available_permits() / 2).max(least))

@@ -352,7 +352,8 @@ fn beyond_256_transfers_records_are_copied() {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let readable = broker.readable(broker.catalog().part_id("t", 0).unwrap()).await.unwrap();
         let span = ReadRange { from: 0, limit: 1, max_bytes: size, at_least_one: true, reserved_bytes: size };
-        let select = async || broker.select(&readable, span, &mut broker.reads().reserve(size).await).await.unwrap();
+        let select =
+            async || broker.select(&readable, span, &mut broker.reads().reserve_exact(size).await).await.unwrap();
         let mut all = Vec::new();
         for _ in 0..257 {
             all.push(select().await);

@@ -15,13 +15,13 @@ fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
 #[test]
 fn a_reader_gets_half_of_the_free_memory_and_waits_for_the_minimum() {
     let reads = Reads::of(8 * MIN_RESERVED_BYTES);
-    let take = |wanted: usize| now(reads.reserve(wanted * MIN_RESERVED_BYTES));
+    let take = |wanted: usize| now(reads.reserve_exact(reads.fair_share(wanted * MIN_RESERVED_BYTES)));
     let held: Vec<Reserved> = [3, 3, 3, 3].into_iter().map_while(take).collect();
     let got: Vec<usize> = held.iter().map(|reserved| reserved.bytes() / MIN_RESERVED_BYTES).collect();
     assert_eq!(got, [3, 2, 1, 1], "half of what is there, and the least");
     assert!(take(1).is_none(), "next to nothing is left");
     drop(held);
-    assert_eq!(now(reads.reserve(10)).unwrap().bytes(), 10);
+    assert_eq!(reads.fair_share(10), 10);
     assert_eq!(
         now(reads.reserve_exact(usize::MAX)).unwrap().bytes(),
         8 * MIN_RESERVED_BYTES,
