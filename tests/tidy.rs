@@ -152,11 +152,15 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "cli/doctor",
-        may_use: &["cli/doctor", "cli", "client", "config"],
+        may_use: &["cli/doctor", "cli", "client", "engine", "config"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     // It may use `std::fs` for its own state file.
-    Layer { part: "cli/demo", may_use: &["cli/demo", "cli", "client", "config"], may_not_hold: &["rusqlite"] },
+    Layer {
+        part: "cli/demo",
+        may_use: &["cli/demo", "cli", "client", "engine", "config"],
+        may_not_hold: &["rusqlite"],
+    },
     // Reads what a broker stored by the store's own code, with no broker there.
     Layer {
         part: "cli/verify",
@@ -388,6 +392,18 @@ fn no_file_is_too_long() {
         let lines = own(text).count();
         if lines > MAX_LINES {
             wrong.push(format!("{}: {lines} lines, {MAX_LINES} at most", path.display()));
+        }
+    }
+    none(&wrong);
+}
+
+/// Each use of a standard tree compiles all of its rebalancing again.
+#[test]
+fn the_program_has_one_kind_of_ordered_map() {
+    let mut wrong = Vec::new();
+    for (path, text) in rust("src").iter().filter(|(path, _)| !is_test(path) && !in_part(path, "engine/sorted")) {
+        for (n, _) in code(text).filter(|(_, line)| line.contains("BTree")) {
+            wrong.push(format!("{}:{n}: use SortedMap or SortedSet, which compile faster", path.display()));
         }
     }
     none(&wrong);

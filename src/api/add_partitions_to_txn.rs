@@ -2,7 +2,6 @@
 
 mod batched;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -19,7 +18,7 @@ use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::Addition;
-use crate::engine::{CollectBTree, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 
 /// The first version that lists several transactions (T-215).
 pub(super) const BATCHED: i16 = 4;
@@ -52,8 +51,7 @@ async fn add(
     parts: &[PartitionId],
     client: Option<Arc<TxnClient>>,
 ) -> Vec<Option<Refusal>> {
-    let verdict =
-        ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect_btree()), client).await;
+    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect()), client).await;
     vec![verdict.err(); parts.len()]
 }
 
@@ -92,7 +90,7 @@ fn resolve_all<'a>(
         catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let found: Vec<Result<PartitionId, Refusal>> = named.map(find).collect();
-    let distinct: BTreeSet<Refusal> = found.iter().filter_map(|found| found.err()).collect_btree();
+    let distinct: SortedSet<Refusal> = found.iter().filter_map(|found| found.err()).collect();
     if distinct.is_empty() {
         return Ok(found.into_iter().flatten().collect());
     }

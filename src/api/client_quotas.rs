@@ -1,7 +1,5 @@
 //! DescribeClientQuotas (48) and AlterClientQuotas (49). `throttle.rs` enforces the quotas.
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     alter_client_quotas_request, alter_client_quotas_response, describe_client_quotas_response,
@@ -10,8 +8,8 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use crate::engine::Refusal;
 use crate::engine::quota::{Entity, EntityFilter, QuotaChange, Rates};
+use crate::engine::{Refusal, SortedSet};
 
 pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeClientQuotasRequest = call.decode()?;
@@ -57,7 +55,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     });
     let mut codes = Codes::new(ctx, call);
     // As in Kafka, an entity that is named twice is answered once.
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let distinct = request.entries.into_iter().zip(results).filter(|(entry, _)| seen.insert(to_change(entry).entity));
     let entries = distinct.map(|(entry, result)| {
         let ((), code, message) = codes.split(result);

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
-use crate::engine::{CollectBTree, GroupId, TopicId, TopicName};
+use crate::engine::{GroupId, TopicId, TopicName};
 
 /// The value of a rebalance timeout that has not changed.
 const UNCHANGED: i32 = -1;
@@ -45,7 +45,7 @@ fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRe
         client_id: call.client_id.clone().unwrap_or_default(),
         client_host: format!("/{}", call.peer.address.ip().to_canonical()),
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNCHANGED),
-        names: names.map(|names| names.iter().map(|name| TopicName::from(name.as_str())).collect_btree()),
+        names: names.map(|names| names.iter().map(|name| TopicName::from(name.as_str())).collect()),
         pattern: request.subscribed_topic_regex.as_deref().map(Arc::from),
         assignor: request.server_assignor.as_deref().map(str::to_owned),
         owned,

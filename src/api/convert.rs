@@ -1,13 +1,11 @@
 //! Converts between the codec's types and the engine's. Values are copied, since a slice would keep its frame alive.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use kafka_protocol::messages;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::engine::catalog::Catalog;
-use crate::engine::{InstanceId, MemberClaim, MemberId, PartitionId, Producer, TopicName};
+use crate::engine::{InstanceId, MemberClaim, MemberId, PartitionId, Producer, SortedMap, TopicName};
 
 pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
@@ -46,8 +44,8 @@ pub(super) fn producer(id: messages::ProducerId, epoch: i16) -> Producer {
 pub(super) fn by_topic<T>(
     catalog: &Catalog,
     parts: impl IntoIterator<Item = (PartitionId, T)>,
-) -> BTreeMap<TopicName, BTreeMap<i32, T>> {
-    let mut topics: BTreeMap<TopicName, BTreeMap<i32, T>> = BTreeMap::new();
+) -> SortedMap<TopicName, SortedMap<i32, T>> {
+    let mut topics: SortedMap<TopicName, SortedMap<i32, T>> = SortedMap::new();
     for (part, value) in parts {
         if let Some((topic, index)) = catalog.part(part) {
             topics.entry(topic.name.clone()).or_default().insert(index, value);

@@ -1,7 +1,5 @@
 //! CreateTopics (19).
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -11,7 +9,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, split};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedMap};
 use crate::runtime::messages::CreatedTopic;
 
 #[cfg(test)]
@@ -30,7 +28,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let (requested, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
     let specs: Vec<CreateTopic> = requested.iter().map(|topic| spec(topic, request.validate_only)).collect();
-    let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { BTreeMap::new() };
+    let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { SortedMap::new() };
     let results = if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(specs).await };
     let results = match results {
         Ok(results) => results,
@@ -59,8 +57,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 /// Returns one result for each denied name. As in Kafka, a duplicate is reported as invalid, not as denied (M-221).
 pub(super) fn denied_once<T>(
     denied: impl Iterator<Item = (String, Refusal)>,
-) -> BTreeMap<String, Result<T, (Refusal, String)>> {
-    let mut results = BTreeMap::new();
+) -> SortedMap<String, Result<T, (Refusal, String)>> {
+    let mut results = SortedMap::new();
     for (name, refusal) in denied {
         let (refusal, message) = if results.contains_key(&name) {
             (Refusal::InvalidRequest, "Duplicate topic name.")
@@ -95,8 +93,8 @@ fn spec(topic: &CreatableTopic, validate_only: bool) -> CreateTopic {
 type RequestedConfigs = Vec<(String, Option<String>)>;
 
 /// Returns the requested settings by topic name. Duplicate names do not matter, because they are never created.
-fn given(specs: &[CreateTopic]) -> BTreeMap<String, RequestedConfigs> {
-    specs.iter().map(|spec| (spec.name.clone(), spec.configs.clone())).collect_btree()
+fn given(specs: &[CreateTopic]) -> SortedMap<String, RequestedConfigs> {
+    specs.iter().map(|spec| (spec.name.clone(), spec.configs.clone())).collect()
 }
 
 /// Builds the result for a created topic, with its settings (M-226, M-227).

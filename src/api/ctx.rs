@@ -1,6 +1,5 @@
 //! The context of a handler, and the functions that decode a request, encode a response and choose error codes.
 
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,8 +14,8 @@ use super::rights::RightsCache;
 use super::service::{Handled, Incoming, Peer};
 use super::traces::{Trace, TraceFact};
 use crate::config::{Config, ListenerName};
-use crate::engine::Refusal;
 use crate::engine::coordinator::clients::TxnClient;
+use crate::engine::{Refusal, SortedSet};
 use crate::runtime::broker::Broker;
 use crate::runtime::log_reads::Reserved;
 use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
@@ -205,12 +204,12 @@ impl Ctx {
 pub(super) struct Codes<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
-    counted: BTreeSet<Refusal>,
+    counted: SortedSet<Refusal>,
 }
 
 impl<'a> Codes<'a> {
     pub(super) fn new(ctx: &'a Ctx, call: &'a Call) -> Self {
-        Self { ctx, call, counted: BTreeSet::new() }
+        Self { ctx, call, counted: SortedSet::new() }
     }
 
     /// Returns the error code, or 0 for `None`.

@@ -1,6 +1,5 @@
 //! Tests the Produce, Fetch, ListOffsets and OffsetForLeaderEpoch handlers against a running broker.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -24,7 +23,7 @@ use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::catalog::CreateTopic;
 use crate::engine::txn::Addition;
-use crate::engine::{Outcome, Producer, TransactionalId};
+use crate::engine::{Outcome, Producer, SortedSet, TransactionalId};
 use crate::server::{Dependencies, Running, start};
 use crate::wire::Api;
 
@@ -132,7 +131,7 @@ impl Bench {
         let (id, broker) = (TransactionalId::from(id), &self.running.broker);
         let producer = broker.init_producer(Some(id.clone()), 60_000, None, None).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
-        let parts = Addition::Parts(BTreeSet::from([part]));
+        let parts = Addition::Parts(SortedSet::from([part]));
         broker.add_to_txn(id.clone(), producer, parts, None).await.unwrap();
         (id, producer)
     }

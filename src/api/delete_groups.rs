@@ -1,14 +1,12 @@
 //! DeleteGroups (42).
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId as WireGroup};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
-use crate::engine::GroupId;
 use crate::engine::access::Operation;
+use crate::engine::{GroupId, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -29,6 +27,6 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 /// Removes duplicates and keeps the order, so a repeated group is deleted and reported once (G-465).
 fn distinct(names: Vec<WireGroup>) -> Vec<WireGroup> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     names.into_iter().filter(|name| seen.insert(name.clone())).collect()
 }

@@ -1,7 +1,5 @@
 //! DeleteRecords (21) advances a partition's log start offset (T-540 to T-542, M-246).
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::delete_records_request::DeleteRecordsTopic;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
@@ -9,7 +7,7 @@ use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, Topi
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
-use crate::engine::{Offset, PartitionId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal, SortedMap};
 use crate::runtime::futures::join_all;
 
 #[cfg(test)]
@@ -44,8 +42,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Removes duplicate partitions. The last offset in the request wins.
-fn distinct(topics: &[DeleteRecordsTopic]) -> BTreeMap<&TopicName, BTreeMap<i32, Offset>> {
-    let mut requested: BTreeMap<&TopicName, BTreeMap<i32, Offset>> = BTreeMap::new();
+fn distinct(topics: &[DeleteRecordsTopic]) -> SortedMap<&TopicName, SortedMap<i32, Offset>> {
+    let mut requested: SortedMap<&TopicName, SortedMap<i32, Offset>> = SortedMap::new();
     for topic in topics {
         let partitions = topic.partitions.iter().map(|partition| (partition.partition_index, partition.offset));
         requested.entry(&topic.name).or_default().extend(partitions);

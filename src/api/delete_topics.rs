@@ -1,7 +1,5 @@
 //! DeleteTopics (20), by name or by id.
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicName as WireName};
 use kafka_protocol::protocol::StrBytes;
@@ -12,7 +10,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, Rights, Verdict, split};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
-use crate::engine::{Refusal, TopicId, TopicName};
+use crate::engine::{Refusal, SortedMap, TopicId, TopicName};
 use crate::runtime::messages::TopicKey;
 
 #[cfg(test)]
@@ -45,7 +43,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             Err(refusal) => error_result(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.is_disk_full())),
         });
     }
-    let mut denied_once = BTreeMap::new();
+    let mut denied_once = SortedMap::new();
     for (named, why) in denied {
         if denied_once.insert(named.clone(), why).is_some() {
             refused.insert(named, DUPLICATE);
@@ -120,7 +118,7 @@ fn named(request: DeleteTopicsRequest) -> Vec<DeleteTarget> {
     by_name.chain(by_either).collect()
 }
 
-type InvalidTargets = BTreeMap<DeleteTarget, &'static str>;
+type InvalidTargets = SortedMap<DeleteTarget, &'static str>;
 
 /// Separates the topics to delete, in request order, from the invalid entries. A topic that appears twice, by name or
 /// by id, is not deleted, and each distinct entry for it gets one error (M-231).
@@ -131,7 +129,7 @@ fn split_invalid(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, D
         }
         DeleteTarget::Id(_) | DeleteTarget::Invalid(..) => named.clone(),
     };
-    let mut times: BTreeMap<DeleteTarget, usize> = BTreeMap::new();
+    let mut times: SortedMap<DeleteTarget, usize> = SortedMap::new();
     for named in &all {
         *times.entry(same(named)).or_default() += 1;
     }

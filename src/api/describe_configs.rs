@@ -1,7 +1,5 @@
 //! DescribeConfigs (32).
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
@@ -12,9 +10,9 @@ use kafka_protocol::protocol::StrBytes;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::large_responses::{ListResponse, TOO_LARGE};
 use super::rights::DENIED;
-use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
+use crate::engine::{Refusal, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -70,7 +68,7 @@ async fn describe(
 
 /// Removes duplicates and keeps the order, because an entry of a few bytes produces kilobytes of response.
 fn distinct(resources: &[DescribeConfigsResource]) -> impl Iterator<Item = &DescribeConfigsResource> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     resources.iter().filter(move |one| seen.insert((one.resource_type, one.resource_name.as_str())))
 }
 

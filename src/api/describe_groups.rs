@@ -1,7 +1,5 @@
 //! DescribeGroups (15).
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId as WireGroup};
 use kafka_protocol::protocol::StrBytes;
@@ -11,7 +9,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::split;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::{GroupDescription, MemberDescription};
-use crate::engine::{GroupId, Refusal};
+use crate::engine::{GroupId, Refusal, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -56,7 +54,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 /// Removes duplicates and keeps the order, because a name of a few bytes produces kilobytes of response.
 pub(super) fn distinct(groups: &[WireGroup]) -> Vec<GroupId> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| GroupId::from(id.as_str())).collect()
 }
 

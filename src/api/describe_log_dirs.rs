@@ -1,7 +1,5 @@
 //! DescribeLogDirs (35) reports the data directory and the size of each partition (M-243).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -12,7 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 use super::convert::{by_topic, topic};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::catalog::Catalog;
-use crate::engine::{CollectBTree, PartitionId};
+use crate::engine::{PartitionId, SortedMap, SortedSet};
 use crate::runtime::disk_use::DiskUse;
 
 #[cfg(test)]
@@ -45,11 +43,11 @@ fn requested(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Ve
         let known = catalog.topic(&topic.topic);
         topic.partitions.iter().filter_map(move |index| known?.part(*index))
     });
-    parts.collect_btree::<BTreeSet<_>>().into_iter().collect()
+    parts.collect::<SortedSet<_>>().into_iter().collect()
 }
 
 fn topics(catalog: &Catalog, sizes: Vec<(PartitionId, u64)>) -> Vec<DescribeLogDirsTopic> {
-    let topic_result = |(name, partitions): (_, BTreeMap<i32, u64>)| {
+    let topic_result = |(name, partitions): (_, SortedMap<i32, u64>)| {
         let partition = |(index, bytes): (i32, u64)| {
             DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(signed(bytes))
         };

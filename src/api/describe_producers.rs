@@ -1,22 +1,20 @@
 //! DescribeProducers (T-830).
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::describe_producers_response::{
     PartitionResponse, ProducerState as ResponseProducer, TopicResponse,
 };
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::check_name;
 use crate::engine::partition::ProducerState;
+use crate::engine::{Refusal, SortedSet};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeProducersRequest = call.decode()?;
     // Duplicates are skipped, because each would add the whole list of producers to the response.
-    let (mut codes, mut seen) = (Codes::new(ctx, call), BTreeSet::new());
+    let (mut codes, mut seen) = (Codes::new(ctx, call), SortedSet::new());
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let mut partitions = Vec::new();

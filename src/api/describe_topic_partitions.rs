@@ -1,6 +1,5 @@
 //! DescribeTopicPartitions (75) returns topic metadata in pages (KIP-966).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_topic_partitions_response::{
@@ -16,7 +15,7 @@ use super::metadata::visible;
 use super::rights::split;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedSet};
 use crate::runtime::broker::Identity;
 
 /// The maximum number of partitions on a page, like Kafka's `max.request.partition.size.limit` (M-236).
@@ -34,7 +33,7 @@ type TopicLookup = (StrBytes, Result<Arc<Topic>, Refusal>);
 pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeTopicPartitionsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
-    let names: BTreeSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect_btree();
+    let names: SortedSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect();
     let start = request
         .cursor
         .map(|cursor| PageStart { topic: cursor.topic_name.to_string(), partition: cursor.partition_index });
@@ -65,7 +64,7 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// A cursor needs a non-negative partition and, if the request lists topics, one of those topics (M-236).
-fn is_valid_cursor(start: &PageStart, names: &BTreeSet<StrBytes>) -> bool {
+fn is_valid_cursor(start: &PageStart, names: &SortedSet<StrBytes>) -> bool {
     let is_first = *start == PageStart::default();
     is_first || (start.partition >= 0 && (names.is_empty() || names.contains(start.topic.as_bytes())))
 }

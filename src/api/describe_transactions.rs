@@ -1,7 +1,5 @@
 //! DescribeTransactions (T-801 to T-803).
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::DescribeTransactionsRequest;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 
@@ -9,10 +7,10 @@ use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::large_responses::ListResponse;
 use super::rights::split;
-use crate::engine::TransactionalId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::describe::TxnDescription;
+use crate::engine::{SortedSet, TransactionalId};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeTransactionsRequest = call.decode()?;
@@ -45,7 +43,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 /// Removes duplicates and keeps the order, because each would add a whole list of partitions to the response.
 fn distinct<'a>(ids: impl Iterator<Item = &'a str>) -> Vec<TransactionalId> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     ids.filter(|id| seen.insert(*id)).map(TransactionalId::from).collect()
 }
 

@@ -1,14 +1,12 @@
 //! ListConfigResources (74) lists the resources that can have settings.
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 
 use super::convert::text;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use crate::engine::Refusal;
 use crate::engine::catalog::ResourceKind;
+use crate::engine::{Refusal, SortedMap};
 
 const CLIENT_METRICS: i8 = 16;
 const ALL: [i8; 5] = [2, 4, 8, CLIENT_METRICS, 32];
@@ -45,7 +43,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Returns the requested resource types by code, or `None` if any code is unknown.
-fn requested(codes: &[i8], version: i16) -> Option<BTreeMap<i8, ResourceKind>> {
+fn requested(codes: &[i8], version: i16) -> Option<SortedMap<i8, ResourceKind>> {
     let codes = match codes {
         _ if version == 0 => &[CLIENT_METRICS][..],
         [] => &ALL[..],

@@ -1,16 +1,14 @@
 //! ListGroups (16).
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use crate::engine::GroupId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::GroupListing;
+use crate::engine::{GroupId, SortedMap};
 
 #[cfg(test)]
 mod tests;
@@ -29,7 +27,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let visible =
         groups.into_iter().filter(|(id, _)| all_visible || rights.may_describe(ResourceType::Group, id.as_str()));
     // The filters may be long, and there are few combinations of state and type.
-    let mut verdicts = BTreeMap::new();
+    let mut verdicts = SortedMap::new();
     let mut is_kept = |group: &GroupListing| {
         *verdicts.entry((group.state, group.group_type.name())).or_insert_with(|| keeps(&request, group))
     };

@@ -1,7 +1,5 @@
 //! ListOffsets (key 2, versions 1 to 10).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -9,7 +7,7 @@ use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::access::Operation;
 use crate::engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
-use crate::engine::{CollectBTree, Offset, PartitionId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet};
 use crate::runtime::futures::join_all;
 use crate::runtime::log_reads::TimestampMatch;
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
@@ -41,13 +39,13 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Returns the partitions that the request lists more than once, by topic (T-528).
-fn repeated(request: &ListOffsetsRequest) -> BTreeMap<&str, BTreeSet<i32>> {
-    let mut seen: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-    let mut repeated: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+fn repeated(request: &ListOffsetsRequest) -> SortedMap<&str, SortedSet<i32>> {
+    let mut seen: SortedMap<&str, SortedSet<i32>> = SortedMap::new();
+    let mut repeated: SortedMap<&str, SortedSet<i32>> = SortedMap::new();
     for topic in &request.topics {
         let seen = seen.entry(topic.name.as_str()).or_default();
         let again = topic.partitions.iter().map(|partition| partition.partition_index);
-        let again: BTreeSet<i32> = again.filter(|index| !seen.insert(*index)).collect_btree();
+        let again: SortedSet<i32> = again.filter(|index| !seen.insert(*index)).collect();
         if !again.is_empty() {
             repeated.entry(topic.name.as_str()).or_default().extend(again);
         }

@@ -1,6 +1,5 @@
 //! Metadata (3) describes the broker and its topics, and auto-creates missing topics.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -14,7 +13,7 @@ use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
 use super::rights::Rights;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
-use crate::engine::{CollectBTree, Refusal, TopicId};
+use crate::engine::{Refusal, SortedMap, SortedSet, TopicId};
 use crate::runtime::broker::Identity;
 
 #[cfg(test)]
@@ -136,7 +135,7 @@ fn select_topics(request: &MetadataRequest, version: i16) -> TopicSelection {
     if version < TOPIC_IDS_SINCE && topics.iter().any(|topic| !topic.topic_id.is_nil() || topic.name.is_none()) {
         return TopicSelection::Invalid;
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     TopicSelection::Listed(
         topics.iter().map(requested_topic).filter(|requested| seen.insert(requested.clone())).collect(),
     )
@@ -225,7 +224,7 @@ fn existing(named: MetadataLookup) -> Result<Arc<Topic>, Refusal> {
 }
 
 /// Creates topics and returns the errors of those that failed. Clients retry all of these except an invalid name.
-async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> BTreeMap<String, Refusal> {
+async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> SortedMap<String, Refusal> {
     let names: Vec<String> = specs.iter().map(|spec| spec.name.clone()).collect();
     match ctx.broker.create_topics(specs).await {
         Ok(created) => {
@@ -236,9 +235,9 @@ async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> BTreeMap<String, Refusal>
             let refused = created
                 .into_iter()
                 .filter_map(|(name, result)| result.err().map(|(why, _)| (name, auto_create_error(why))));
-            refused.collect_btree()
+            refused.collect()
         }
-        Err(_stopping) => names.into_iter().map(|name| (name, Refusal::LeaderNotAvailable)).collect_btree(),
+        Err(_stopping) => names.into_iter().map(|name| (name, Refusal::LeaderNotAvailable)).collect(),
     }
 }
 

@@ -2,8 +2,6 @@
 
 mod response;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
@@ -15,7 +13,7 @@ use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{CollectBTree, GroupId, MemberClaim, PartitionId, Refusal};
+use crate::engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, SortedSet};
 use crate::wire::guard::earlier::id_to_name;
 
 /// The first version that fetches several groups at once (O-631).
@@ -52,7 +50,7 @@ struct Topic<T> {
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetFetchRequest = call.decode()?;
     let require_stable = request.require_stable;
-    let mut requested = BTreeSet::new();
+    let mut requested = SortedSet::new();
     let (mut list, mut codes) = (ListResponse::new(ctx, call), Codes::new(ctx, call));
     let rights = call.rights(ctx);
     for query in queries(call.version, request) {
@@ -124,7 +122,7 @@ fn member(id: StrBytes, epoch: i32) -> Option<MemberClaim> {
 
 /// Removes duplicate partitions, because each four-byte entry would add the offset's metadata to the response.
 fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let once = |mut topic: Topic<i32>| {
         topic.parts.retain(|index| seen.insert((topic.name.clone(), *index)));
         topic
@@ -194,7 +192,7 @@ fn in_request_order(
     requested: Vec<Topic<(i32, Option<PartitionId>)>>,
     seen: Vec<(PartitionId, OffsetLookup)>,
 ) -> Vec<Topic<(i32, OffsetLookup)>> {
-    let mut seen: BTreeMap<PartitionId, OffsetLookup> = seen.into_iter().collect_btree();
+    let mut seen: SortedMap<PartitionId, OffsetLookup> = seen.into_iter().collect();
     let mut topic = |topic: Topic<(i32, Option<PartitionId>)>| {
         let mut known =
             |part: Option<PartitionId>| part.and_then(|part| seen.remove(&part)).unwrap_or(OffsetLookup::Absent);

@@ -14,7 +14,6 @@ mod implicit_add;
 mod retry;
 mod validate;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -34,7 +33,7 @@ use crate::engine::access::Operation;
 use crate::engine::batch::CodecBudget;
 use crate::engine::batch::check::{Keys, Rejection, Rules};
 use crate::engine::catalog::{Catalog, LogSettings, Topic, is_internal};
-use crate::engine::{Offset, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 use crate::runtime::broker::{AppendRefusal, Batch};
 use crate::runtime::messages::Produced;
 use crate::wire::codes;
@@ -252,9 +251,9 @@ impl<'a> Validator<'a> {
     }
 
     /// Finds partitions that are listed more than once. All their batches are refused, as no order is defined (T-317).
-    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartitionId> {
-        let mut seen = BTreeSet::new();
-        let mut repeated = BTreeSet::new();
+    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> SortedSet<PartitionId> {
+        let mut seen = SortedSet::new();
+        let mut repeated = SortedSet::new();
         for data in &request.topic_data {
             let Ok(topic) = self.find(data, rights) else { continue };
             let parts = data.partition_data.iter().filter_map(|partition| topic.part(partition.index));
@@ -268,7 +267,7 @@ impl<'a> Validator<'a> {
         topic: &Topic,
         settings: &LogSettings,
         partition: &PartitionProduceData,
-        repeated: &BTreeSet<PartitionId>,
+        repeated: &SortedSet<PartitionId>,
     ) -> Result<PartitionRecords, ProduceError> {
         let part = topic.part(partition.index).ok_or(Refusal::UnknownTopicOrPartition)?;
         if repeated.contains(&part) {

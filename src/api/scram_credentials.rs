@@ -2,7 +2,6 @@
 //!
 //! A broker without security settings neither describes nor changes credentials, even if some are stored.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -19,8 +18,8 @@ use kafka_protocol::protocol::StrBytes;
 use super::acls::{EntryError, check_size, explained, not_stored};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::auth::scram::credential_from_salted;
-use crate::engine::Refusal;
 use crate::engine::access::{Access, CredentialChange, ScramCredential, ScramMechanism};
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 type Reason = (Refusal, &'static str);
 
@@ -40,7 +39,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     if users.is_empty() {
         users.extend(access.users().map(|user| StrBytes::from(user.to_owned())));
     }
-    let mut results = BTreeMap::new();
+    let mut results = SortedMap::new();
     for user in users {
         let result = if results.contains_key(&user) { refuse(TWICE) } else { described(&access, &user) };
         results.insert(user, result);
@@ -61,7 +60,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
 /// atomically, so the old and the new one never both work.
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterUserScramCredentialsRequest = call.decode()?;
-    let (mut changes, mut results) = (Vec::new(), BTreeMap::new());
+    let (mut changes, mut results) = (Vec::new(), SortedMap::new());
     for (user, user_changes) in changes_by_user(ctx, &request) {
         results.insert(user.clone(), user_changes.map(|user_changes| changes.extend(user_changes)));
     }
@@ -100,7 +99,7 @@ fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, EntryEr
 fn changes_by_user<'a>(
     ctx: &Ctx,
     request: &'a AlterUserScramCredentialsRequest,
-) -> BTreeMap<&'a StrBytes, Result<Vec<CredentialChange>, EntryError>> {
+) -> SortedMap<&'a StrBytes, Result<Vec<CredentialChange>, EntryError>> {
     let is_secured = ctx.config.is_secured();
     let size = check_size(request.deletions.len().saturating_add(request.upsertions.len()));
     let read = |user: &str, mechanism, upsertion: Option<&ScramCredentialUpsertion>| {
@@ -117,7 +116,7 @@ fn changes_by_user<'a>(
     };
     let deletions = request.deletions.iter().map(|deletion| (&deletion.name, deletion.mechanism, None));
     let upsertions = request.upsertions.iter().map(|upsertion| (&upsertion.name, upsertion.mechanism, Some(upsertion)));
-    let (mut seen, mut by_user) = (BTreeSet::new(), BTreeMap::new());
+    let (mut seen, mut by_user) = (SortedSet::new(), SortedMap::new());
     for (user, mechanism, upsertion) in deletions.chain(upsertions) {
         let user_changes = by_user.entry(user).or_insert_with(|| Ok(Vec::new()));
         if !seen.insert((user, mechanism)) {

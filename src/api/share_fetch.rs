@@ -2,8 +2,6 @@
 
 mod take;
 
-use std::collections::BTreeMap;
-
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
 use super::service::Handled;
 use super::throttle::FetchQuota;
@@ -11,13 +9,13 @@ use super::topic_keys::Named;
 use crate::engine::access::Operation;
 use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
 use crate::engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
-use crate::engine::{PartitionId, Refusal, TopicId};
+use crate::engine::{PartitionId, Refusal, SortedMap, TopicId};
 use crate::wire::Api;
 use crate::wire::share::{ShareLimits, ShareRequest, ShareResponse, SharedRecords};
 use take::{Taken, Taker};
 
 /// What the response says about each partition, by topic id and index.
-type Results = BTreeMap<(TopicId, i32), PartitionResult>;
+type Results = SortedMap<(TopicId, i32), PartitionResult>;
 
 #[derive(Default)]
 struct PartitionResult {
@@ -110,7 +108,7 @@ fn session_request(
         acks: Vec::new(),
     };
     // The entries of one partition are joined, because the coordinator goes through its window for each.
-    let mut listed: BTreeMap<(TopicId, i32), Vec<AckBatch>> = BTreeMap::new();
+    let mut listed: SortedMap<(TopicId, i32), Vec<AckBatch>> = SortedMap::new();
     for (id, partitions) in request.topics {
         partitions.into_iter().for_each(|one| listed.entry((id, one.index)).or_default().extend(one.acks));
     }

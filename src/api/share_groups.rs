@@ -16,7 +16,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::consumer::{HeartbeatReply, TopicParts};
 use crate::engine::group::share::{ASSIGNOR, ShareHeartbeat, ShareMember};
-use crate::engine::{CollectBTree, GroupId, Refusal, TopicName};
+use crate::engine::{GroupId, Refusal, TopicName};
 
 pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ShareGroupHeartbeatRequest = call.decode()?;
@@ -27,7 +27,7 @@ pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
         rack: request.rack_id.as_deref().map(str::to_owned),
         client_id: call.client_id.clone().unwrap_or_default(),
         client_host: format!("/{}", call.peer.address.ip().to_canonical()),
-        names: names.map(|names| Arc::new(names.iter().map(|name| TopicName::from(name.as_str())).collect_btree())),
+        names: names.map(|names| Arc::new(names.iter().map(|name| TopicName::from(name.as_str())).collect())),
     };
     call.encode(&match ctx.broker.share_heartbeat(request.group_id.as_str().into(), heartbeat).await {
         Ok(reply) => answered(reply),

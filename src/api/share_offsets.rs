@@ -1,6 +1,5 @@
 //! DescribeShareGroupOffsets (90), AlterShareGroupOffsets (91) and DeleteShareGroupOffsets (92) (G-708).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::messages::alter_share_group_offsets_response::{
@@ -20,7 +19,7 @@ use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::coordinator::share_groups::ShareProgress;
-use crate::engine::{PartitionId, Refusal, TopicId};
+use crate::engine::{PartitionId, Refusal, SortedMap, SortedSet, TopicId};
 use crate::runtime::readable::whole_bounds;
 use crate::wire::share::{GroupStarts, StartOffset, write_start_offsets};
 
@@ -34,7 +33,7 @@ pub(super) fn decode_describe(call: &Call) -> Result<DescribeShareGroupOffsetsRe
 
 pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request = decode_describe(call)?;
-    let (mut codes, mut seen, mut groups) = (Codes::new(ctx, call), BTreeSet::new(), Vec::new());
+    let (mut codes, mut seen, mut groups) = (Codes::new(ctx, call), SortedSet::new(), Vec::new());
     let listed = request.groups.iter().flat_map(|group| group.topics.iter().flatten());
     let is_too_long = listed.map(|topic| topic.partitions.len()).sum::<usize>() > MAX_LISTED;
     // A name of a few bytes can produce kilobytes of response, so each group is answered once.
@@ -58,7 +57,7 @@ async fn describe_group(
 ) -> Result<Vec<(String, TopicId, Vec<StartOffset>)>, Refusal> {
     let rights = call.rights(ctx);
     rights.group(Operation::Describe, &group.group_id)?;
-    let progress = BTreeMap::from_iter(ctx.broker.share_progress(group.group_id.as_str().into()).await?);
+    let progress = SortedMap::from_iter(ctx.broker.share_progress(group.group_id.as_str().into()).await?);
     let catalog = ctx.broker.catalog();
     let wanted: Vec<(&str, Vec<i32>)> = match &group.topics {
         Some(topics) => topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect(),
@@ -87,9 +86,9 @@ async fn describe_group(
 /// Returns the partitions in which the group has a start offset, by topic.
 fn started<'a>(
     catalog: &'a Catalog,
-    progress: &BTreeMap<PartitionId, ShareProgress>,
+    progress: &SortedMap<PartitionId, ShareProgress>,
 ) -> impl Iterator<Item = (&'a str, Vec<i32>)> {
-    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
     for (topic, index) in progress.keys().filter_map(|part| catalog.part(*part)) {
         topics.entry(topic.name.as_str()).or_default().push(index);
     }
@@ -127,7 +126,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
 pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteShareGroupOffsetsRequest = call.decode()?;
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
-    let (mut topics, mut responses) = (BTreeMap::new(), Vec::new());
+    let (mut topics, mut responses) = (SortedMap::new(), Vec::new());
     for requested in request.topics {
         let topic = Named::ByName(&requested.topic_name).find(&catalog, call.rights(ctx), Operation::Read);
         topics.extend(topic.map(|topic| (topic.id, topic)));

@@ -1,7 +1,5 @@
 //! WriteTxnMarkers (27) lets an operator abort a hanging transaction (T-409, T-840).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use kafka_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -12,7 +10,7 @@ use super::convert::producer;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::catalog::Catalog;
 use crate::engine::partition::{AdminMarker, TxnProtocol};
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::engine::{Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use crate::runtime::futures::join_all;
 
 /// The maximum number of distinct markers in one request. Admin tools send one at a time.
@@ -22,18 +20,18 @@ const MAX_MARKERS: usize = 10_000;
 type Kind = (Producer, Outcome, i32);
 
 /// The result for each marker and partition.
-type Written = BTreeMap<(Kind, PartitionId), Result<(), Refusal>>;
+type Written = SortedMap<(Kind, PartitionId), Result<(), Refusal>>;
 
 /// Writes the distinct markers concurrently, and responds when each is on disk or refused.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: WriteTxnMarkersRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
-    let mut requested: BTreeMap<Kind, BTreeSet<PartitionId>> = BTreeMap::new();
+    let mut requested: SortedMap<Kind, SortedSet<PartitionId>> = SortedMap::new();
     for marker in &request.markers {
         requested.entry(kind(marker)).or_default().extend(named(&catalog, marker).flatten());
     }
     let mut written = Written::new();
-    if requested.values().map(BTreeSet::len).fold(0, usize::saturating_add) <= MAX_MARKERS {
+    if requested.values().map(SortedSet::len).fold(0, usize::saturating_add) <= MAX_MARKERS {
         let writes = requested.into_iter().map(|(kind, parts)| write(ctx, kind, parts.into_iter().collect()));
         written.extend(join_all(writes.collect()).await.into_iter().flatten());
     }

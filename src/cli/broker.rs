@@ -1,6 +1,7 @@
 //! Connection flags and error messages for the commands that act as Kafka clients.
 
-use std::collections::BTreeMap;
+use std::io;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use clap::{ArgAction, Args};
@@ -9,8 +10,9 @@ use tokio::time::timeout;
 use super::{Credentials, values};
 use crate::client::{ClientError, Cluster, PartitionName, Topic};
 use crate::config::HostPort;
+use crate::engine::SortedMap;
 
-pub(super) type Offsets = BTreeMap<PartitionName, i64>;
+pub(super) type Offsets = SortedMap<PartitionName, i64>;
 
 /// The flags that select a Kafka broker.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -36,6 +38,7 @@ impl BrokerArgs {
     ) -> Result<T, String> {
         // The client times out first, so that its error can name the step that it was waiting for.
         let task = async { work(&mut self.connect(self.timeout.mul_f64(0.9)).await?).await };
+        let task: Pin<Box<dyn Future<Output = Result<T, String>> + '_>> = Box::pin(task);
         let result = block_on(async { timeout(self.timeout, task).await })?;
         let at = self.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         result.unwrap_or_else(|_| Err(format!("{at} has not answered within {:?} (--timeout-s)", self.timeout)))
@@ -49,8 +52,12 @@ impl BrokerArgs {
 
 /// Runs a task on this thread.
 pub(super) fn block_on<T>(task: impl Future<Output = T>) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("no connection can be made: {error}"))?;
+    run_to_end(pin!(task)).map_err(|error| format!("no connection can be made: {error}"))
+}
+
+/// Runs a task whose type is hidden. Otherwise each layer of the runtime would be compiled with a copy of the task.
+pub(super) fn run_to_end<T>(task: Pin<&mut dyn Future<Output = T>>) -> io::Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let result = runtime.block_on(task);
     // A normal shutdown would wait for a pending DNS lookup.
     runtime.shutdown_background();

@@ -9,7 +9,6 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueP
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
-use crate::engine::CollectBTree;
 use printer::Printer;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
@@ -101,7 +100,7 @@ impl Consume {
         let ends = look_up(self.isolation, OffsetSpec::End).await?;
         let starts = match self.from {
             // A partition without a record at or after the time starts at its end.
-            Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect_btree(),
+            Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect(),
             Start::Offset(offset) => {
                 let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
                 let lasts = look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?;

@@ -1,7 +1,5 @@
 //! `oncelog group`: consumer groups with their offsets and lag, on any Kafka broker.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
@@ -9,7 +7,7 @@ use super::broker::{BrokerArgs, explain};
 use super::reset::Reset;
 use super::table::{done, escape, json, or_dash, table, with_header};
 use crate::client::{self, ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
-use crate::engine::CollectBTree;
+use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Group {
@@ -116,7 +114,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     let group = cluster.group(name).await?;
     let committed = if group.is_share { cluster.start_offsets(name).await } else { cluster.all_committed(name).await }?;
     let assigned = group.members.iter().flat_map(|member| member.assigned.iter().cloned());
-    let parts: BTreeSet<PartitionName> = committed.keys().cloned().chain(assigned).collect_btree();
+    let parts: SortedSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
     let found = existing(cluster, &parts).await?;
     let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
@@ -125,7 +123,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         let position = committed.get(&part).copied();
         // Lag counts from the log start offset if the committed offset is missing or below it.
         let from = position.max(starts.get(&part).copied());
-        let behind = |ends: &BTreeMap<PartitionName, i64>| Some(ends.get(&part)?.saturating_sub(from?).max(0));
+        let behind = |ends: &SortedMap<PartitionName, i64>| Some(ends.get(&part)?.saturating_sub(from?).max(0));
         let (lag, lag_to_end) = (behind(&stable), behind(&ends));
         OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: position, lag, lag_to_end }
     };
@@ -145,9 +143,9 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
 }
 
 /// Returns the partitions that still exist. A group can have offsets for deleted topics.
-async fn existing(cluster: &mut Cluster, parts: &BTreeSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
+async fn existing(cluster: &mut Cluster, parts: &SortedSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
     let topics = cluster.topics().await?;
-    let found: BTreeSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect_btree();
+    let found: SortedSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect();
     Ok(parts.intersection(&found).cloned().collect())
 }
 

@@ -2,7 +2,6 @@
 
 mod input;
 
-use std::collections::BTreeMap;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
@@ -16,6 +15,8 @@ use super::values;
 use crate::client::{ClientError, PartitionName, Producer, Record, partition_for};
 use crate::clock::Clock;
 use input::{Input, LineFormat};
+
+use crate::engine::SortedMap;
 
 /// How often a wait for input looks for a signal.
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
@@ -124,7 +125,7 @@ impl Writer<'_> {
     }
 
     async fn write(&mut self, records: Vec<Record>) -> Result<(), ClientError> {
-        let mut batches: BTreeMap<i32, Vec<Record>> = BTreeMap::new();
+        let mut batches: SortedMap<i32, Vec<Record>> = SortedMap::new();
         for record in records {
             let by_key = || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.partitions));
             batches.entry(self.args.partition.unwrap_or_else(by_key)).or_default().push(record);

@@ -1,7 +1,5 @@
 //! `oncelog group reset`: resets a group's committed offsets.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clap::Args;
 use serde::Serialize;
 
@@ -11,7 +9,7 @@ use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
 use crate::duration::duration_ms;
-use crate::engine::CollectBTree;
+use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Reset {
@@ -111,7 +109,7 @@ impl Reset {
     async fn chosen(
         &self,
         cluster: &mut Cluster,
-        committed: &BTreeMap<PartitionName, i64>,
+        committed: &SortedMap<PartitionName, i64>,
     ) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
             let found = cluster.topics().await.map_err(|failure| failure.to_string())?;
@@ -121,7 +119,7 @@ impl Reset {
             return if found.is_empty() { Err(none()) } else { Ok(found) };
         }
         // Brokers refuse a partition that is named twice.
-        let mut parts = BTreeSet::new();
+        let mut parts = SortedSet::new();
         for TopicArg { topic, partitions } in &self.topics {
             let found = cluster.topic(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
             parts.extend(select_partitions(&found, partitions)?);
@@ -135,7 +133,7 @@ impl ResetPosition {
         &self,
         cluster: &mut Cluster,
         parts: &[PartitionName],
-    ) -> Result<BTreeMap<PartitionName, i64>, String> {
+    ) -> Result<SortedMap<PartitionName, i64>, String> {
         let all = Isolation::ReadUncommitted;
         let starts = cluster.offsets(parts, all, OffsetSpec::Start).await.map_err(|failure| failure.to_string())?;
         let ends = cluster.offsets(parts, all, OffsetSpec::End).await.map_err(|failure| failure.to_string())?;
@@ -152,6 +150,6 @@ impl ResetPosition {
             .offsets(parts, all, OffsetSpec::Since(since.max(0)))
             .await
             .map_err(|failure| failure.to_string())?;
-        Ok(ends.into_iter().chain(found).collect_btree())
+        Ok(ends.into_iter().chain(found).collect())
     }
 }

@@ -16,6 +16,7 @@ use super::{ClientError, Cluster, Recipient};
 use crate::auth::scram;
 use crate::config::Secret;
 use crate::engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
+use crate::engine::sort_by;
 
 const RESOURCE_NOT_FOUND: i16 = 91;
 
@@ -36,7 +37,7 @@ impl Cluster {
                 all.push((user.user.to_string(), mechanism, credential.iterations));
             }
         }
-        all.sort();
+        sort_by(&mut all, Ord::cmp);
         Ok(all)
     }
 

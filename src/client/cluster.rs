@@ -1,6 +1,5 @@
 //! Routes requests to bootstrap brokers, partition leaders and coordinators, and retries them.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
 use crate::config::HostPort;
-use crate::engine::CollectBTree;
+use crate::engine::SortedMap;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
@@ -60,9 +59,9 @@ pub struct Cluster {
     bootstrap: Bootstrap,
     client_id: String,
     request_timeout: Duration,
-    nodes: BTreeMap<i32, HostPort>,
-    node_ids: BTreeMap<Recipient, i32>,
-    open: BTreeMap<i32, Connection>,
+    nodes: SortedMap<i32, HostPort>,
+    node_ids: SortedMap<Recipient, i32>,
+    open: SortedMap<i32, Connection>,
     is_pinned: bool,
 }
 
@@ -89,7 +88,7 @@ impl Cluster {
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
         let open =
-            BTreeMap::from([(BOOTSTRAP_NODE, Connection::open(Box::new(stream), client_id, request_timeout).await?)]);
+            SortedMap::from([(BOOTSTRAP_NODE, Connection::open(Box::new(stream), client_id, request_timeout).await?)]);
         Ok(Self { open, is_pinned: true, ..Self::new(Bootstrap::default(), client_id, request_timeout) })
     }
 
@@ -172,8 +171,7 @@ impl Cluster {
     ) -> Result<MetadataResponse, ClientError> {
         let request = MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false);
         let response = self.call_node(BOOTSTRAP_NODE, 4..=9, &request).await?;
-        self.nodes =
-            response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect_btree();
+        self.nodes = response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect();
         for topic in &response.topics {
             let name = topic.name.as_ref().map_or("", |name| name.as_str());
             let led =
@@ -192,22 +190,24 @@ impl Cluster {
     }
 
     /// Returns the recipient's node id, and looks it up if it is not cached.
-    pub(super) async fn find(&mut self, recipient: &Recipient) -> Result<i32, ClientError> {
-        if self.is_pinned {
-            return Ok(BOOTSTRAP_NODE);
-        }
-        if let Some(node) = self.node_ids.get(recipient) {
-            return Ok(*node);
-        }
-        let node = match recipient {
-            Recipient::AnyBroker => return Ok(BOOTSTRAP_NODE),
-            Recipient::Node(node) => return Ok(*node),
-            Recipient::Leader(part) => self.find_leader(part).await?,
-            Recipient::Group(id) => self.find_coordinator(id, 0).await?,
-            Recipient::Transactions(id) => self.find_coordinator(id, 1).await?,
-        };
-        self.node_ids.insert(recipient.clone(), node);
-        Ok(node)
+    pub(super) fn find<'a>(&'a mut self, recipient: &'a Recipient) -> Boxed<'a, i32> {
+        Box::pin(async move {
+            if self.is_pinned {
+                return Ok(BOOTSTRAP_NODE);
+            }
+            if let Some(node) = self.node_ids.get(recipient) {
+                return Ok(*node);
+            }
+            let node = match recipient {
+                Recipient::AnyBroker => return Ok(BOOTSTRAP_NODE),
+                Recipient::Node(node) => return Ok(*node),
+                Recipient::Leader(part) => self.find_leader(part).await?,
+                Recipient::Group(id) => self.find_coordinator(id, 0).await?,
+                Recipient::Transactions(id) => self.find_coordinator(id, 1).await?,
+            };
+            self.node_ids.insert(recipient.clone(), node);
+            Ok(node)
+        })
     }
 
     /// Removes the recipient's node id from the cache.

@@ -1,6 +1,5 @@
 //! A connection to one broker, with framing, version negotiation and re-authentication.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::ops::RangeInclusive;
@@ -15,7 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{ClientError, Login};
 use crate::auth::advice;
-use crate::engine::CollectBTree;
+use crate::engine::SortedMap;
 use crate::wire::Api;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
@@ -44,7 +43,7 @@ pub struct Connection {
     next_id: i32,
     request_timeout: Duration,
     /// The lowest and the highest version, by API key.
-    served: BTreeMap<i16, (i16, i16)>,
+    served: SortedMap<i16, (i16, i16)>,
     auth: AuthState,
     /// The broker reads no request before this time, because of a quota (KIP-219).
     muted_until: Option<Instant>,
@@ -58,7 +57,7 @@ impl Connection {
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
         let client_id = StrBytes::from_string(client_id.to_owned());
-        let (served, auth) = (BTreeMap::new(), AuthState::Untried);
+        let (served, auth) = (SortedMap::new(), AuthState::Untried);
         let mut connection = Self { stream, client_id, next_id: 1, request_timeout, served, auth, muted_until: None };
         // Every broker supports version 0.
         let response = connection.exchange(0, &ApiVersionsRequest::default()).await?;
@@ -66,7 +65,7 @@ impl Connection {
             return Err(ClientError::Refused { what: named::<ApiVersionsRequest>(), code: response.error_code });
         }
         let rows = response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
-        connection.served = rows.collect_btree();
+        connection.served = rows.collect();
         Ok(connection)
     }
 

@@ -1,7 +1,5 @@
 //! Requests that list and describe groups and their offsets.
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, Member};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeGroupsResponse, ListGroupsRequest, OffsetFetchRequest,
@@ -10,7 +8,7 @@ use kafka_protocol::messages::{
 use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
-use crate::engine::sort_by;
+use crate::engine::{SortedMap, sort_by};
 
 pub(super) const UNSUPPORTED_VERSION: i16 = 35;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
@@ -124,11 +122,11 @@ impl Cluster {
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.
-    pub async fn all_committed(&mut self, group: &str) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
+    pub async fn all_committed(&mut self, group: &str) -> Result<SortedMap<PartitionName, i64>, ClientError> {
         let request = OffsetFetchRequest::default().with_group_id(text(group).into()).with_topics(None);
         let recipient = Recipient::Group(group.to_owned());
         let response = self.call_with_retry(&recipient, 2..=7, &request, |response| response.error_code).await?;
-        let mut offsets = BTreeMap::new();
+        let mut offsets = SortedMap::new();
         for topic in &response.topics {
             for partition in &topic.partitions {
                 ClientError::check_code("OffsetFetch", partition.error_code, None)?;

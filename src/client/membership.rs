@@ -1,6 +1,5 @@
 //! Consumer group membership with the classic protocol, and offset commits.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -18,6 +17,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName};
+use crate::engine::SortedMap;
 
 const ILLEGAL_GENERATION: i16 = 22;
 const UNKNOWN_MEMBER_ID: i16 = 25;
@@ -163,7 +163,7 @@ impl Cluster {
     }
 
     /// Commits offsets for a group without members. If the group has members, [`must_rejoin`] is true for the error.
-    pub async fn reset(&mut self, group: &str, offsets: &BTreeMap<PartitionName, i64>) -> Result<(), ClientError> {
+    pub async fn reset(&mut self, group: &str, offsets: &SortedMap<PartitionName, i64>) -> Result<(), ClientError> {
         let non_member = Membership { group: group.to_owned(), generation: -1, id: text(""), assigned: Vec::new() };
         self.commit(&non_member, offsets).await
     }
@@ -171,9 +171,9 @@ impl Cluster {
     pub async fn commit(
         &mut self,
         member: &Membership,
-        offsets: &BTreeMap<PartitionName, i64>,
+        offsets: &SortedMap<PartitionName, i64>,
     ) -> Result<(), ClientError> {
-        let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
+        let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition>> = SortedMap::new();
         for (part, offset) in offsets {
             let partition = OffsetCommitRequestPartition::default().with_partition_index(part.index);
             let partition = partition.with_committed_offset(*offset).with_committed_metadata(Some(text("")));

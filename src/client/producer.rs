@@ -1,7 +1,5 @@
 //! A producer: plain, idempotent or transactional. One batch is in flight at a time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -17,6 +15,7 @@ use super::cluster::{Recipient, text};
 use super::records::{Batch, Record};
 use super::{ClientError, Cluster, Membership, PartitionName};
 use crate::clock::Clock;
+use crate::engine::{SortedMap, SortedSet};
 
 /// The code used when a response omits the requested partition.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
@@ -28,9 +27,9 @@ pub struct Producer {
     /// The producer id and epoch. Both are -1 for a plain producer.
     identity: (i64, i16),
     /// The sequence of the next batch.
-    sequences: BTreeMap<PartitionName, i32>,
+    sequences: SortedMap<PartitionName, i32>,
     /// Partitions of the open transaction.
-    added: BTreeSet<PartitionName>,
+    added: SortedSet<PartitionName>,
 }
 
 impl Producer {
@@ -41,8 +40,8 @@ impl Producer {
             clock: Clock::system(),
             id: None,
             identity: (-1, -1),
-            sequences: BTreeMap::new(),
-            added: BTreeSet::new(),
+            sequences: SortedMap::new(),
+            added: SortedSet::new(),
         }
     }
 

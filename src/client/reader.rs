@@ -1,6 +1,5 @@
 //! Fetches records and filters them by isolation level.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,9 +9,9 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
-use crate::engine::Outcome;
 use crate::engine::batch::contents::{Contents, StoredRecord};
 use crate::engine::batch::{RecordsError, marker};
+use crate::engine::{Outcome, SortedMap, SortedSet, sort_by};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
@@ -93,7 +92,7 @@ type SessionEpoch = (i32, i32);
 
 /// The fetch session (KIP-227) on each node that keeps one.
 #[derive(Debug, Default)]
-pub struct ReadSessions(BTreeMap<i32, SessionEpoch>);
+pub struct ReadSessions(SortedMap<i32, SessionEpoch>);
 
 impl ReadSessions {
     /// Makes the next fetch from each node a full one. Call this when the set of partitions changes.
@@ -147,7 +146,7 @@ impl Cluster {
     /// Fetches from these offsets. Each leader waits up to `wait` for new records. A throttled one omits its partitions.
     pub async fn read(
         &mut self,
-        from: &BTreeMap<PartitionName, i64>,
+        from: &SortedMap<PartitionName, i64>,
         isolation: Isolation,
         wait: Duration,
     ) -> Result<Vec<PartitionRead>, ClientError> {
@@ -171,7 +170,7 @@ impl Cluster {
     pub async fn read_in_session(
         &mut self,
         session: &mut ReadSessions,
-        from: &BTreeMap<PartitionName, i64>,
+        from: &SortedMap<PartitionName, i64>,
         isolation: Isolation,
         wait: Duration,
     ) -> Result<Vec<PartitionRead>, ClientError> {
@@ -194,9 +193,9 @@ impl Cluster {
 
     async fn by_leader<'a>(
         &mut self,
-        from: &'a BTreeMap<PartitionName, i64>,
-    ) -> Result<BTreeMap<i32, Vec<(&'a PartitionName, i64)>>, ClientError> {
-        let mut by_leader: BTreeMap<i32, Vec<(&PartitionName, i64)>> = BTreeMap::new();
+        from: &'a SortedMap<PartitionName, i64>,
+    ) -> Result<SortedMap<i32, Vec<(&'a PartitionName, i64)>>, ClientError> {
+        let mut by_leader: SortedMap<i32, Vec<(&PartitionName, i64)>> = SortedMap::new();
         for (part, offset) in from {
             let leader = self.find(&Recipient::Leader(part.clone())).await?;
             by_leader.entry(leader).or_default().push((part, *offset));
@@ -262,9 +261,9 @@ fn collect_visible(
 ) -> Result<(), &'static str> {
     let listed = partition.aborted_transactions.iter().flatten();
     let mut begins: Vec<(i64, i64)> = listed.map(|txn| (txn.first_offset, txn.producer_id.0)).collect();
-    begins.sort_unstable();
+    sort_by(&mut begins, Ord::cmp);
     let mut begins = begins.into_iter().peekable();
-    let mut aborting = BTreeSet::new();
+    let mut aborting = SortedSet::new();
     let mut bytes: Bytes = partition.records.clone().unwrap_or_default();
     while let Some((header, batch)) = records::next(&mut bytes)? {
         while let Some((_, producer)) = begins.next_if(|(first, _)| *first <= header.last_offset()) {

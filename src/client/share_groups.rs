@@ -1,7 +1,5 @@
 //! Requests that describe share groups (KIP-932) and their start offsets.
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::share_group_describe_response::Member;
 use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest};
@@ -9,6 +7,7 @@ use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, ShareGroupDescr
 use super::cluster::{Recipient, text};
 use super::groups::{GROUP_ID_NOT_FOUND, GroupDetails, MemberDetails, UNSUPPORTED_VERSION};
 use super::{ClientError, Cluster, PartitionName};
+use crate::engine::SortedMap;
 
 impl Cluster {
     /// Returns `None` if there is no such share group, or if the broker has none at all.
@@ -41,11 +40,11 @@ impl Cluster {
     }
 
     /// Returns the first offset in each partition that the share group has not finished.
-    pub async fn start_offsets(&mut self, name: &str) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
+    pub async fn start_offsets(&mut self, name: &str) -> Result<SortedMap<PartitionName, i64>, ClientError> {
         const API: &str = "DescribeShareGroupOffsets";
         let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(name).into()).with_topics(None);
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        let mut starts = BTreeMap::new();
+        let mut starts = SortedMap::new();
         for group in self.call(&Recipient::Group(name.to_owned()), 0..=0, &request).await?.groups {
             ClientError::check_code(API, group.error_code, group.error_message.as_ref())?;
             for (topic, one) in group.topics.iter().flat_map(|it| it.partitions.iter().map(move |one| (it, one))) {

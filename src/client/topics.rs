@@ -1,6 +1,5 @@
 //! Requests that describe topics: partitions, settings, offsets and sizes.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -15,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
-use crate::engine::{sort_by, sort_by_key};
+use crate::engine::{SortedMap, sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
@@ -117,7 +116,7 @@ impl Cluster {
         parts: &[PartitionName],
         isolation: Isolation,
         at: OffsetSpec,
-    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
+    ) -> Result<SortedMap<PartitionName, i64>, ClientError> {
         self.offsets_except(None, parts, isolation, at).await
     }
 
@@ -127,7 +126,7 @@ impl Cluster {
         parts: &[PartitionName],
         isolation: Isolation,
         at: OffsetSpec,
-    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
+    ) -> Result<SortedMap<PartitionName, i64>, ClientError> {
         self.offsets_except(Some(KAFKA_STORAGE_ERROR), parts, isolation, at).await
     }
 
@@ -138,12 +137,12 @@ impl Cluster {
         parts: &[PartitionName],
         isolation: Isolation,
         at: OffsetSpec,
-    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
-        let mut by_leader: BTreeMap<i32, Vec<&PartitionName>> = BTreeMap::new();
+    ) -> Result<SortedMap<PartitionName, i64>, ClientError> {
+        let mut by_leader: SortedMap<i32, Vec<&PartitionName>> = SortedMap::new();
         for part in parts {
             by_leader.entry(self.find(&Recipient::Leader(part.clone())).await?).or_default().push(part);
         }
-        let mut offsets = BTreeMap::new();
+        let mut offsets = SortedMap::new();
         for led in by_leader.values() {
             let Some(first) = led.first() else { continue };
             let request = request(led, isolation, at);
@@ -168,9 +167,9 @@ impl Cluster {
 
     /// Returns the log size of each topic that a broker reports, in bytes. Only the largest replica of a partition
     /// counts.
-    pub async fn sizes(&mut self) -> Result<BTreeMap<String, i64>, ClientError> {
+    pub async fn sizes(&mut self) -> Result<SortedMap<String, i64>, ClientError> {
         self.metadata(None).await?;
-        let mut parts: BTreeMap<PartitionName, i64> = BTreeMap::new();
+        let mut parts: SortedMap<PartitionName, i64> = SortedMap::new();
         for node in self.nodes() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
             let response = self.call(&Recipient::Node(node), 0..=4, &request).await?;
@@ -181,7 +180,7 @@ impl Cluster {
                 }
             }
         }
-        let mut topics = BTreeMap::new();
+        let mut topics = SortedMap::new();
         for (part, size) in parts {
             let sum: &mut i64 = topics.entry(part.topic.to_string()).or_default();
             *sum = sum.saturating_add(size);
@@ -217,7 +216,7 @@ fn request(parts: &[&PartitionName], isolation: Isolation, at: OffsetSpec) -> Li
         OffsetSpec::End => -1,
         OffsetSpec::Since(unix_ms) => unix_ms,
     };
-    let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Vec<ListOffsetsPartition>> = SortedMap::new();
     for part in parts {
         let partition = ListOffsetsPartition::default().with_partition_index(part.index).with_timestamp(timestamp);
         topics.entry(&part.topic).or_default().push(partition);

@@ -1,10 +1,9 @@
 //! Parses `create_topics`, either as TOML tables or in the one-line form of older Kafka images.
 
-use std::collections::BTreeMap;
-
 use figment::value::{Dict, Value};
 
 use super::accepts::plain;
+use crate::engine::SortedMap;
 
 const POLICY: &str = "cleanup.policy";
 
@@ -15,7 +14,7 @@ pub struct DeclaredTopic {
     /// The minimum partition count. `None` gives a new topic the broker's default.
     pub partitions: Option<i32>,
     /// The topic configs that every startup applies, under Kafka's names.
-    pub configs: BTreeMap<String, String>,
+    pub configs: SortedMap<String, String>,
 }
 
 /// Parses tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` items
@@ -47,7 +46,7 @@ fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
     }
     let name = table.get("name").and_then(Value::as_str).ok_or("one of its topics has no name")?.to_owned();
     let partitions = table.get("partitions").map(|count| partitions(&name, &plain(count))).transpose()?;
-    let mut configs = BTreeMap::new();
+    let mut configs = SortedMap::new();
     match table.get("configs") {
         None => {}
         Some(Value::Dict(_, given)) => flatten("", given, &mut configs),
@@ -57,7 +56,7 @@ fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
 }
 
 /// TOML parses an unquoted key such as `retention.ms` as nested tables, so this joins the names again.
-fn flatten(prefix: &str, dict: &Dict, configs: &mut BTreeMap<String, String>) {
+fn flatten(prefix: &str, dict: &Dict, configs: &mut SortedMap<String, String>) {
     for (name, value) in dict {
         match value {
             Value::Dict(_, inner) => flatten(&format!("{prefix}{name}."), inner, configs),
@@ -94,7 +93,7 @@ fn is_policy(word: &str) -> bool {
 fn one(item: &str) -> Result<DeclaredTopic, String> {
     let mut fields = item.split(':').map(str::trim);
     let name = fields.next().unwrap_or_default().to_owned();
-    let mut topic = DeclaredTopic { name, partitions: None, configs: BTreeMap::new() };
+    let mut topic = DeclaredTopic { name, partitions: None, configs: SortedMap::new() };
     for (at, field) in fields.enumerate() {
         if let Some((key, value)) = field.split_once('=') {
             topic.configs.insert(key.trim().to_owned(), value.trim().to_owned());

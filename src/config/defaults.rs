@@ -1,12 +1,11 @@
 //! The lowest-priority source: a container image's defaults file, named by `ONCELOG_DEFAULTS`. Its listeners and data
 //! directory must not conflict with the user's settings.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 
 pub(super) const VARIABLE: &str = "ONCELOG_DEFAULTS";
 
@@ -36,8 +35,7 @@ pub(super) fn yield_to_user(sources: &mut SourceEntries, environment: &Environme
     let by_user = UserListeners::of(sources.entries.iter().filter(|entry| !is_default(entry)));
     let gone =
         |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.keeps_default(name, entry));
-    let gone =
-        sources.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect_btree::<BTreeSet<_>>();
+    let gone = sources.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<SortedSet<_>>();
     let published = if by_user.is_secure { Vec::new() } else { published(&sources.entries, &by_user.ports) };
     sources.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
     sources.entries.extend(published);
@@ -45,7 +43,7 @@ pub(super) fn yield_to_user(sources: &mut SourceEntries, environment: &Environme
 
 /// Keeps the image's port open as the listener `published` if the user sets only advertised listeners. That user may
 /// have published either the advertised port, which Kafka's images bind, or the image's port (`-p 19092:9092`).
-fn published(entries: &[Entry], taken: &BTreeSet<u16>) -> Vec<Entry> {
+fn published(entries: &[Entry], taken: &SortedSet<u16>) -> Vec<Entry> {
     let last = |key: &str| entries.iter().rfind(|entry| entry.key == key);
     let guessed = |entry: &&Entry| matches!(&entry.origin, Origin::Env(name) if name.ends_with(ADVERTISED));
     let default =
@@ -65,11 +63,11 @@ fn published(entries: &[Entry], taken: &BTreeSet<u16>) -> Vec<Entry> {
 #[derive(Default)]
 struct UserListeners {
     /// The listeners that have any setting.
-    mentioned: BTreeSet<String>,
+    mentioned: SortedSet<String>,
     /// The listeners bound by a source for which [`is_list`] is true.
-    listed: BTreeSet<String>,
+    listed: SortedSet<String>,
     /// The ports that the user binds.
-    ports: BTreeSet<u16>,
+    ports: SortedSet<u16>,
     /// Whether any has TLS or SASL. A default plaintext listener would let clients bypass that.
     is_secure: bool,
 }

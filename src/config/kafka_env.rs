@@ -1,15 +1,14 @@
 //! Translates the `KAFKA_…` variables of Kafka's container images into settings.
 
-use std::collections::BTreeMap;
-
 use super::accepts::Accepts;
 use super::kafka_names::{ALIASES, Unit, is_ignored, properties};
 use super::kafka_security::{self, RequestedSecurity};
 use super::sources::{Origin, SourceEntries, entry, unquoted};
 use super::table::find;
 use super::{ConfigError, kafka_listeners};
+use crate::engine::SortedMap;
 
-type Vars = BTreeMap<String, String>;
+type Vars = SortedMap<String, String>;
 
 /// These settings decide how long data is kept, so an out-of-range value fails startup instead of being clamped.
 const RETENTION_KEYS: &[&str] = &[
@@ -77,8 +76,8 @@ fn topics(vars: &Vars) -> Option<String> {
 }
 
 /// Indexes the variables by Kafka property. The prefix `KAFKA_` overrides Bitnami's `KAFKA_CFG_`.
-fn by_property(vars: &Vars) -> BTreeMap<String, Variable<'_>> {
-    let mut given = BTreeMap::new();
+fn by_property(vars: &Vars) -> SortedMap<String, Variable<'_>> {
+    let mut given = SortedMap::new();
     let kafkas = vars.iter().filter(|(name, value)| name.starts_with("KAFKA_") && !unquoted(value).is_empty());
     let (bitnamis, plain): (Vec<_>, Vec<_>) = kafkas.partition(|(name, _)| name.starts_with("KAFKA_CFG_"));
     for (name, value) in bitnamis.into_iter().chain(plain) {
@@ -165,7 +164,7 @@ fn defer_error(
     Ok(())
 }
 
-fn warn_ignored(given: &BTreeMap<String, Variable<'_>>, sources: &mut SourceEntries) {
+fn warn_ignored(given: &SortedMap<String, Variable<'_>>, sources: &mut SourceEntries) {
     let same = properties();
     let known = |property: &str| {
         same.contains_key(property) || ALIASES.iter().any(|(name, ..)| *name == property) || is_ignored(property)

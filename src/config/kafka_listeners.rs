@@ -1,13 +1,13 @@
 //! Translates Kafka's listener variables. As in Kafka, case and surrounding whitespace are ignored, and hosts may be
 //! empty. Controller listeners are skipped, because oncelog has no controller quorum.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 
 use super::listeners::sounds_secure;
 use super::sources::{Entry, Origin, entry, unquoted};
 use super::syntax::Syntax;
 use super::{ConfigError, HostPort, Protocol};
+use crate::engine::SortedMap;
 
 const LISTENERS: &str = "LISTENERS";
 const ADVERTISED: &str = "ADVERTISED_LISTENERS";
@@ -21,7 +21,7 @@ const ABOUT_LISTENERS: &[&str] = &[LISTENERS, ADVERTISED, PROTOCOLS, BETWEEN_BRO
 /// The variable prefixes, highest priority first.
 const PREFIXES: [&str; 2] = ["KAFKA_", "KAFKA_CFG_"];
 
-type Vars = BTreeMap<String, String>;
+type Vars = SortedMap<String, String>;
 
 pub(super) fn is_listener_variable(name: &str) -> bool {
     PREFIXES.iter().filter_map(|prefix| name.strip_prefix(prefix)).any(|rest| ABOUT_LISTENERS.contains(&rest))

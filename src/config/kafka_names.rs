@@ -1,16 +1,14 @@
 //! Maps Kafka's broker properties to oncelog's settings.
 
-use std::collections::BTreeMap;
-
 use super::accepts::plain;
 use super::settings::SETTINGS;
 use super::{Config, budgets};
-use crate::engine::CollectBTree;
+use crate::engine::SortedMap;
 use crate::engine::catalog::BrokerLevels;
 
 /// Returns the properties that equal a setting, each with its key, sorted by property.
-pub(super) fn properties() -> BTreeMap<&'static str, &'static str> {
-    SETTINGS.iter().filter_map(|setting| Some((setting.property?, setting.key))).collect_btree()
+pub(super) fn properties() -> SortedMap<&'static str, &'static str> {
+    SETTINGS.iter().filter_map(|setting| Some((setting.property?, setting.key))).collect()
 }
 
 /// The unit of an alias. Minutes and hours are converted to milliseconds.
@@ -110,7 +108,7 @@ impl Config {
     /// copy those.
     pub fn broker_levels(&self) -> BrokerLevels {
         let set = self.properties().into_iter().filter(|property| property.set || property.name == "log.dirs");
-        let configured = set.map(|property| (property.name.to_owned(), property.value)).collect_btree();
+        let configured = set.map(|property| (property.name.to_owned(), property.value)).collect();
         BrokerLevels { configured, ..BrokerLevels::default() }
     }
 }

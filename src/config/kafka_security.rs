@@ -1,12 +1,10 @@
 //! Kafka's variables about TLS, SASL and ACLs. They are read only if a listener is not PLAINTEXT or `acl.enabled` is set,
 //! because compose files with plaintext listeners carry them too, and rely on their being ignored.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::kafka_env::Variable;
 use super::sources::{Entry, Origin, SourceEntries, entry, unquoted};
 use super::{ConfigError, Protocol, listeners};
-use crate::engine::CollectBTree;
+use crate::engine::{SortedMap, SortedSet};
 
 /// Properties and the settings that they become.
 pub(super) const PROPERTIES: &[(&str, &str)] = &[
@@ -33,22 +31,22 @@ const AUTHORIZERS: &[&str] =
     &["org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"];
 const SCOPE: &str = "listener.name.";
 
-type Given<'a> = BTreeMap<String, Variable<'a>>;
+type Given<'a> = SortedMap<String, Variable<'a>>;
 
 /// The security that the configuration requests, not counting these variables.
 pub(super) struct RequestedSecurity {
     protocols: Vec<Protocol>,
     /// The settings that are set to anything but `false`.
-    keys: BTreeSet<String>,
+    keys: SortedSet<String>,
 }
 
 impl RequestedSecurity {
     /// Returns `None` if all listeners are plaintext and ACLs are off.
     pub(super) fn of(entries: &[Entry]) -> Option<Self> {
-        let winners: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect_btree();
+        let winners: SortedMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect();
         let protocols: Vec<_> = winners.values().filter_map(|entry| listeners::secure_protocol(entry)).collect();
         let set = winners.values().filter(|entry| entry.value.to_bool() != Some(false));
-        let keys: BTreeSet<_> = set.map(|entry| entry.key.clone()).collect_btree();
+        let keys: SortedSet<_> = set.map(|entry| entry.key.clone()).collect();
         (!protocols.is_empty() || keys.contains("acl.enabled")).then_some(Self { protocols, keys })
     }
 
@@ -96,7 +94,7 @@ pub(super) fn add(
     names: &[(String, String)],
     sources: &mut SourceEntries,
 ) -> Result<(), ConfigError> {
-    let mut read = BTreeSet::new();
+    let mut read = SortedSet::new();
     for (property, Variable { name, value }) in given.iter() {
         let scope = property.strip_prefix(SCOPE).map(alphanumeric);
         if scope.is_some_and(|scope| !names.iter().any(|(theirs, _)| scope.starts_with(&alphanumeric(theirs)))) {

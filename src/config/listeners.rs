@@ -1,17 +1,16 @@
 //! The listeners that Kafka clients connect to, and their advertised addresses.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::address::{Advertised, HostPort};
 use super::sources::{Entry, Environment, Origin};
 use super::values::Values;
 use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
-use crate::engine::CollectBTree;
+use crate::engine::{SortedMap, SortedSet};
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Listeners(BTreeMap<ListenerName, Listener>);
+pub struct Listeners(SortedMap<ListenerName, Listener>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
@@ -134,7 +133,7 @@ pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
 pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<Listeners, ConfigError> {
     let mut open = Listeners::default();
     let fields = || values.entries().filter_map(|entry| parts(&entry.key));
-    for written in fields().map(|(name, _)| name).collect_btree::<BTreeSet<_>>() {
+    for written in fields().map(|(name, _)| name).collect::<SortedSet<_>>() {
         let Some(name) = ListenerName::read(written) else {
             return Err(ConfigError(format!("listeners.{written} cannot be a name: write only a-z and 0-9")));
         };

@@ -6,7 +6,6 @@ use super::sources::{Environment, Origin, collect};
 use super::table::{Setting, find};
 use super::values::Values;
 use super::{Config, ConfigError, EffectiveSetting, LoadedConfig, budgets, console, limits, listeners, security};
-use crate::engine::CollectBTree;
 
 /// See [`Config::load`].
 pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
@@ -27,7 +26,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     limits::reconcile(&mut values, &mut notes)?;
     budgets::derive(&mut values, environment.memory, &mut notes)?;
     let mut config = Config::from_values(&values)?;
-    config.given = SETTINGS.iter().map(|setting| setting.key).filter(|key| values.given(key).is_some()).collect_btree();
+    config.given = SETTINGS.iter().map(|setting| setting.key).filter(|key| values.given(key).is_some()).collect();
     config.listeners = listeners::resolve(&values, environment)?;
     console::require_chosen_port(&mut config.console.bind, &values);
     listeners::check_distinct(&config)?;

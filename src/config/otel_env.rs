@@ -1,9 +1,8 @@
 //! Reads the trace endpoint from `OTEL_…` variables. The exporter reads the others, such as headers and timeouts.
 
-use std::collections::BTreeMap;
-
 use super::sources::{Origin, SourceEntries, entry};
 use super::{ConfigError, Endpoint};
+use crate::engine::SortedMap;
 
 /// The endpoint for traces only, which includes the path.
 const TRACES: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
@@ -14,7 +13,7 @@ const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORT
 const SUPPORTED: &str = "http/protobuf";
 
 /// Adds `tracing.endpoint`, unless the variables disable tracing.
-pub(super) fn add(vars: &BTreeMap<String, String>, sources: &mut SourceEntries) -> Result<(), ConfigError> {
+pub(super) fn add(vars: &SortedMap<String, String>, sources: &mut SourceEntries) -> Result<(), ConfigError> {
     let set = |name: &str| vars.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
     let off = set("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     if off || set("OTEL_TRACES_EXPORTER") == Some("none") {

@@ -1,6 +1,5 @@
 //! Declares every setting, in the order that `oncelog config` prints. The top of `mod.rs` explains a row.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::accepts::Accepts::{
@@ -12,6 +11,7 @@ use super::table::{choices, settings};
 use super::{
     ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio, Secret, Tls,
 };
+use crate::engine::SortedSet;
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
 const INT: i64 = i32::MAX as i64;
@@ -32,7 +32,7 @@ settings! {
         users: Vec<DeclaredUser>,
         acls: Vec<DeclaredAcl>,
         /// The keys that were set explicitly, even if to their default value.
-        given: BTreeSet<&'static str>,
+        given: SortedSet<&'static str>,
     }
 
     data_dir: PathBuf = "./data", Directory, kafka "log.dirs", "directory for partition logs and metadata";

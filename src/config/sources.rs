@@ -1,6 +1,5 @@
 //! Collects the entries of all configuration sources. Later entries override earlier ones.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -13,12 +12,12 @@ use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
 use super::table::{find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
-use crate::engine::CollectBTree;
+use crate::engine::SortedMap;
 
 /// The process's environment. It is passed as an argument so that tests can supply their own.
 #[derive(Clone, Default)]
 pub struct Environment {
-    pub vars: BTreeMap<String, String>,
+    pub vars: SortedMap<String, String>,
     pub hostname: String,
     /// The working directory, which may contain `oncelog.toml`.
     pub dir: PathBuf,
@@ -33,7 +32,7 @@ impl Environment {
     pub fn of_process() -> Self {
         let vars = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-            .collect_btree();
+            .collect();
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
         let memory = available(&|path| std::fs::read_to_string(path).ok());
@@ -168,7 +167,7 @@ fn flatten(prefix: &str, dict: Dict, leaves: &mut Vec<(String, Value)>) {
 
 /// Reads `ONCELOG_A__B` as `a.b`. An empty variable counts as unset, so that compose files can use `${NAME:-}`. It also
 /// removes the value of the image's defaults file, which lets users disable one of the image's listeners.
-fn from_env(vars: &BTreeMap<String, String>, sources: &mut SourceEntries) -> Result<(), ConfigError> {
+fn from_env(vars: &SortedMap<String, String>, sources: &mut SourceEntries) -> Result<(), ConfigError> {
     for (name, value) in vars {
         let Some(rest) = name.strip_prefix("ONCELOG_") else {
             continue;

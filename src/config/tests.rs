@@ -1,4 +1,3 @@
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -7,6 +6,7 @@ use super::settings::SETTINGS;
 use super::sources::of_kubernetes;
 use super::table::variable;
 use super::*;
+use crate::engine::SortedMap;
 
 /// Loads with these variables (`NAME=value`), this file and these arguments.
 pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedConfig, ConfigError> {
@@ -16,7 +16,7 @@ pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedCon
         std::fs::write(dir.path().join("oncelog.toml"), file).unwrap();
     }
     let pair = |text: &&str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).unwrap();
-    let vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
+    let vars = vars.iter().map(pair).collect::<SortedMap<_, _>>();
     let environment =
         Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Environment::default() };
     let (_, flags) = crate::cli::parse(args.iter().map(OsString::from))?;
@@ -384,7 +384,7 @@ fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result
         std::fs::write(path, text).unwrap();
     }
     let pair = |text: &&str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).unwrap();
-    let mut vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
+    let mut vars = vars.iter().map(pair).collect::<SortedMap<_, _>>();
     vars.insert("ONCELOG_DEFAULTS".to_owned(), "defaults.toml".to_owned());
     let mounts = format!("412 398 254:0 /docker/volumes/some/_data {volume} rw - ext4 /dev/vda rw");
     let environment =

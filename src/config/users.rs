@@ -1,12 +1,12 @@
 //! Users that the configuration declares. An error names the position of an item, because its text may be a password.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use figment::value::Value;
 
 use super::Secret;
 use super::secret::{BYTE_ORDER_MARK, HIDDEN};
+use crate::engine::SortedSet;
 
 /// A user that can authenticate as soon as clients are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec
     if let Some(file) = file {
         written.extend(from_path(dir, file).map_err(|why| format!("users_file = {}: {why}", file.display()))?);
     }
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     let user = |(name, password): RawUser| {
         if !names.insert(name.clone()) {
             return Err(format!("the user {name:?} is declared twice: name it once in users or in users_file"));
@@ -105,7 +105,7 @@ fn from_path(dir: &Path, path: &Path) -> Result<Vec<RawUser>, String> {
         let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
         return lines.map(|(line, n)| pair(line).map_err(|why| format!("line {n} {why}"))).collect();
     }
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     for entry in std::fs::read_dir(full_path).map_err(unreadable)? {
         names.insert(entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned());
     }

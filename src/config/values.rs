@@ -1,6 +1,5 @@
 //! The value and origin of every setting after the sources are merged, and their conversion to the fields' types.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use figment::value::{Empty, Value};
@@ -10,9 +9,10 @@ use super::settings::SETTINGS;
 use super::sources::{Entry, Origin};
 use super::table::find;
 use super::{ConfigError, ConsoleBind, DeclaredTopic, Endpoint, HostPort, Ratio, declared, syntax};
+use crate::engine::SortedMap;
 
 /// The entry in effect for each key. A setting that has no value has no entry.
-pub(super) struct Values(BTreeMap<String, Entry>);
+pub(super) struct Values(SortedMap<String, Entry>);
 
 impl Values {
     /// Lays the entries over the built-in defaults. Later entries override earlier ones.
@@ -20,7 +20,7 @@ impl Values {
         let defaults = SETTINGS.iter().filter_map(|setting| {
             Some(Entry { key: setting.key.to_owned(), value: setting.default_value()?, origin: Origin::Default })
         });
-        let mut merged = BTreeMap::new();
+        let mut merged = SortedMap::new();
         for entry in defaults.chain(entries) {
             merged.insert(entry.key.clone(), entry);
         }

@@ -4,25 +4,26 @@
 //! has the changes, and `discard` drops it. The upper layer is never visible outside the turn.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+
+use crate::engine::SortedMap;
+use crate::engine::sorted::Entry;
 
 #[derive(Debug, Clone)]
 pub struct Layered<K, V> {
-    base: BTreeMap<K, V>,
-    uncommitted: BTreeMap<K, Option<V>>,
+    base: SortedMap<K, V>,
+    uncommitted: SortedMap<K, Option<V>>,
 }
 
 impl<K: Ord + Clone, V: Clone> Default for Layered<K, V> {
     fn default() -> Self {
-        Self { base: BTreeMap::new(), uncommitted: BTreeMap::new() }
+        Self { base: SortedMap::new(), uncommitted: SortedMap::new() }
     }
 }
 
 impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
-    /// Builds a table of committed rows in one pass, which is several times faster than putting them one by one.
+    /// Builds a table of committed rows.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(rows: I) -> Self {
-        Self { base: rows.into_iter().collect(), uncommitted: BTreeMap::new() }
+        Self { base: rows.into_iter().collect(), uncommitted: SortedMap::new() }
     }
 }
 
@@ -49,7 +50,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     /// Copies the row only on its first change in a turn.
     pub fn get_mut(&mut self, key: K) -> Option<&mut V> {
         match self.uncommitted.entry(key) {
-            Entry::Occupied(entry) => entry.into_mut().as_mut(),
+            Entry::Occupied(entry) => entry.as_mut(),
             Entry::Vacant(entry) => {
                 let row = self.base.get(entry.key())?.clone();
                 entry.insert(Some(row)).as_mut()

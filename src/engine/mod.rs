@@ -25,7 +25,6 @@ pub mod access;
 pub mod batch;
 pub mod catalog;
 pub mod client_metrics;
-mod collect;
 pub mod compaction;
 pub mod coordinator;
 pub mod fetch;
@@ -38,11 +37,12 @@ pub mod partition;
 pub mod quota;
 pub mod refusal;
 mod shared_map;
+pub mod sorted;
 pub mod txn;
 
-pub use collect::{CollectBTree, sort_by, sort_by_key};
 pub use ids::{
     Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
     TopicKey, TopicName, TransactionalId,
 };
 pub use refusal::Refusal;
+pub use sorted::{SortedMap, SortedSet, sort_by, sort_by_key};

@@ -1,6 +1,5 @@
 //! The console's sessions. They are kept in memory, so a restart signs all users out.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -9,6 +8,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
 
 use crate::auth::{random, sha256};
+use crate::engine::SortedMap;
 use crate::engine::access::{Access, ScramCredential};
 use crate::runtime::broker::Broker;
 
@@ -37,7 +37,7 @@ impl Session {
 
 /// Sessions by the hash of their secret, so that the time of a lookup says nothing about the secret.
 #[derive(Default)]
-pub(super) struct Sessions(Mutex<BTreeMap<[u8; 32], Arc<Session>>>);
+pub(super) struct Sessions(Mutex<SortedMap<[u8; 32], Arc<Session>>>);
 
 impl Sessions {
     /// Returns the secret of a new session. At a limit, the session that was used least recently ends.

@@ -1,6 +1,5 @@
 //! Consumer group states and lag, and the memory of the coordinator's state.
 
-use std::collections::BTreeSet;
 use std::iter::Sum;
 
 use parking_lot::Mutex;
@@ -11,7 +10,7 @@ use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
 use crate::engine::group::share::Tally;
-use crate::engine::{CollectBTree, GroupId, sort_by};
+use crate::engine::{GroupId, SortedSet, sort_by};
 
 /// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -60,7 +59,7 @@ pub(super) struct Groups {
     deliveries: Counters<Delivery>,
     dropped: IntCounter,
     /// The groups that have their own series. The lock also keeps a scrape from seeing a partial update.
-    labeled: Mutex<BTreeSet<GroupId>>,
+    labeled: Mutex<SortedSet<GroupId>>,
 }
 
 /// The longest group id that becomes a label value. Clients can choose ids of any length.
@@ -111,7 +110,7 @@ impl Groups {
         let mut labeled = self.labeled.lock();
         let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
         sort_by(&mut lags, |(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
-        let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect_btree();
+        let existing: SortedSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
         labeled.retain(|group| existing.contains(group));
         for (group, _) in lags.iter().filter(|(group, _)| is_label(group)) {
             if labeled.len() < CAP {

@@ -36,7 +36,6 @@ mod topics;
 mod traffic;
 mod transactions;
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -57,7 +56,6 @@ pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, ListenerName};
-use crate::engine::CollectBTree;
 use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
@@ -68,6 +66,8 @@ use storage::Storage;
 use topics::ByTopic;
 use traffic::Traffic;
 use transactions::{Producers, Transactions};
+
+use crate::engine::SortedSet;
 
 /// The content type of [`Metrics::render`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -274,9 +274,9 @@ impl Fetches {
 }
 
 /// Returns the values of the `listener` label. `external` and `internal` are always included for dashboards.
-fn listeners(config: &Config) -> BTreeSet<ListenerName> {
+fn listeners(config: &Config) -> SortedSet<ListenerName> {
     let always = [ListenerName::External, ListenerName::Internal];
-    always.into_iter().chain(config.listeners.iter().map(|(name, _)| name.clone())).collect_btree()
+    always.into_iter().chain(config.listeners.iter().map(|(name, _)| name.clone())).collect()
 }
 
 /// Registers the constant `_info` gauges.

@@ -1,6 +1,5 @@
 //! Request counts, latency and errors by API.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
 use super::series::{Counters, Histograms, Registrar};
 use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
-use crate::engine::Refusal;
+use crate::engine::{Refusal, SortedMap};
 
 /// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";
@@ -22,7 +21,7 @@ struct Api {
 
 #[derive(Debug)]
 pub(super) struct Requests {
-    apis: BTreeMap<i16, Api>,
+    apis: SortedMap<i16, Api>,
     unknown: Api,
     errors: IntCounterVec,
     queue: Histogram,

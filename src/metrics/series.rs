@@ -1,7 +1,6 @@
 //! Typed handles for metric families. Every series of an enum label starts at 0, so that `rate()` sees the first event.
 
 use std::borrow::Borrow;
-use std::collections::BTreeSet;
 
 use prometheus::core::{Collector, Metric};
 use prometheus::{
@@ -10,6 +9,7 @@ use prometheus::{
 };
 
 use super::labels::Label;
+use crate::engine::SortedSet;
 
 /// Creates metrics and registers them with the prefix `oncelog_`.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Registrar {
         name: &str,
         help: &str,
         label: &str,
-        values: &BTreeSet<L>,
+        values: &SortedSet<L>,
     ) -> Result<Counters<L>, Error> {
         let family = self.add(IntCounterVec::new(opts(name, help), &[label])?)?;
         let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));
@@ -89,7 +89,7 @@ impl Registrar {
         name: &str,
         help: &str,
         label: &str,
-        values: &BTreeSet<L>,
+        values: &SortedSet<L>,
     ) -> Result<Gauges<L>, Error> {
         let family = self.add(IntGaugeVec::new(opts(name, help), &[label])?)?;
         let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));

@@ -1,9 +1,7 @@
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::topics::{CAP, OTHER};
 use super::*;
 use crate::engine::group::share::Tally;
-use crate::engine::{GroupId, Outcome, Refusal, TopicName};
+use crate::engine::{GroupId, Outcome, Refusal, SortedMap, SortedSet, TopicName};
 
 const VERSION_LABEL: &str = concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"");
 
@@ -18,7 +16,7 @@ fn text(metrics: &Metrics) -> String {
 }
 
 /// Returns the value of each exported series.
-fn series(metrics: &Metrics) -> BTreeMap<String, f64> {
+fn series(metrics: &Metrics) -> SortedMap<String, f64> {
     let text = text(metrics);
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines
@@ -240,7 +238,7 @@ fn a_topic_keeps_its_counters_while_it_exists_and_late_ones_share_one_series() {
     let names: Vec<TopicName> = (0..=CAP).map(|i| TopicName::from(format!("t-{i}"))).collect();
     names.iter().for_each(|name| metrics.topic(name).produced(2, 30));
     let full = series(&metrics);
-    let of = |series: &BTreeMap<String, f64>, topic: &str| {
+    let of = |series: &SortedMap<String, f64>, topic: &str| {
         series.get(&format!("oncelog_produced_records_total{{topic=\"{topic}\"}}")).copied()
     };
     assert_eq!((of(&full, "t-0"), of(&full, "t-199"), of(&full, "t-200")), (Some(2.0), Some(2.0), None));
@@ -287,7 +285,7 @@ fn an_unknown_lag_is_omitted_along_with_its_sum() {
 #[test]
 fn state_gauges_are_hidden_until_they_are_set() {
     let metrics = metrics();
-    let names = || series(&metrics).into_keys().collect::<BTreeSet<_>>();
+    let names = || series(&metrics).into_keys().collect::<SortedSet<_>>();
     let all = names();
     metrics.hide_state();
     let few = names();
@@ -312,7 +310,7 @@ fn topics_beyond_the_cap_share_one_series() {
     let many = (0..CAP + 3).map(|i| (TopicName::from(format!("t-{i}")), lag(i64::try_from(i).unwrap()))).collect();
     metrics.set_stable_lag(many).unwrap();
     let full = series(&metrics);
-    let of = |series: &BTreeMap<String, f64>, topic: &str| {
+    let of = |series: &SortedMap<String, f64>, topic: &str| {
         series.get(&format!("oncelog_partition_lso_lag_records{{topic=\"{topic}\"}}")).copied()
     };
     assert_eq!(of(&full, "t-202"), Some(202.0));
@@ -333,7 +331,7 @@ fn the_text_is_what_prometheus_reads() {
     metrics.request_refused(0, Refusal::NotCoordinator);
     let text = text(&metrics);
     assert!(text.ends_with('\n'));
-    let (mut helped, mut typed) = (BTreeSet::new(), BTreeMap::new());
+    let (mut helped, mut typed) = (SortedSet::new(), SortedMap::new());
     for line in text.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let (name, help) = rest.split_once(' ').unwrap();

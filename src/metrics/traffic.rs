@@ -1,6 +1,5 @@
 //! Produce and fetch counters by topic. The first topics, up to a cap, keep their own series while they exist.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,7 +9,7 @@ use prometheus::{Error, IntCounter, IntCounterVec};
 use super::Metrics;
 use super::series::Registrar;
 use super::topics::{CAP, OTHER};
-use crate::engine::TopicName;
+use crate::engine::{SortedMap, SortedSet, TopicName};
 
 /// One topic's counters.
 #[derive(Debug)]
@@ -58,9 +57,9 @@ pub(super) struct Traffic {
 
 #[derive(Debug, Default)]
 struct TrackedTopics {
-    labeled: BTreeMap<TopicName, Arc<TopicTraffic>>,
+    labeled: SortedMap<TopicName, Arc<TopicTraffic>>,
     /// The topics that are counted as `(other)`.
-    folded: BTreeSet<TopicName>,
+    folded: SortedSet<TopicName>,
 }
 
 impl TrackedTopics {

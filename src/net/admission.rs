@@ -1,7 +1,6 @@
 //! Limits on the connections from one address, and on the connections that have not authenticated yet.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +11,14 @@ use tokio::time::Instant;
 
 use crate::api::service::Peer;
 use crate::auth;
+use crate::engine::SortedMap;
 
 /// An unauthenticated connection is not closed to make room for another before it is this old.
 const GRACE: Duration = Duration::from_millis(250);
 
 /// Counts the open connections of each address.
 #[derive(Default)]
-pub(super) struct AddressCounts(Mutex<BTreeMap<IpAddr, usize>>);
+pub(super) struct AddressCounts(Mutex<SortedMap<IpAddr, usize>>);
 
 /// Counts one connection against its address until it is dropped.
 pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
@@ -51,7 +51,7 @@ pub(super) struct LoginSlots {
     /// overload each connection would otherwise be closed just before it is served.
     spared: usize,
     /// The connections by origin and then by connection number, so that the oldest comes first.
-    waiting: Mutex<BTreeMap<IpAddr, BTreeMap<u64, PendingLogin>>>,
+    waiting: Mutex<SortedMap<IpAddr, SortedMap<u64, PendingLogin>>>,
 }
 
 struct PendingLogin {
@@ -98,7 +98,7 @@ impl LoginSlots {
     /// Displaces one connection if it is old enough, and returns when to try again.
     fn displace(&self) -> Instant {
         let (now, mut waiting) = (Instant::now(), self.waiting.lock());
-        let mut numbers: Vec<u64> = waiting.values().flat_map(BTreeMap::keys).copied().collect();
+        let mut numbers: Vec<u64> = waiting.values().flat_map(SortedMap::keys).copied().collect();
         if numbers.len() <= self.spared {
             return now + GRACE;
         }

@@ -9,10 +9,11 @@ use crate::wire::{Api, Malformed};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 use tokio::time::Instant;
+
+use crate::engine::SortedMap;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CloseReason {
@@ -108,7 +109,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Logs connection problems. Warnings are rate-limited by cause, and each reports how many were suppressed.
 #[derive(Debug, Default)]
 pub(super) struct ConnectionLog {
-    windows: Mutex<BTreeMap<&'static str, LogWindow>>,
+    windows: Mutex<SortedMap<&'static str, LogWindow>>,
 }
 
 #[derive(Debug)]

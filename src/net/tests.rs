@@ -5,7 +5,6 @@ use crate::engine::access::Principal;
 use crate::wire::Api;
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,10 +12,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
+use crate::engine::SortedMap;
+
 /// A service whose replies the test supplies. It reports when each request starts and when it is dropped.
 struct Scripted {
     events: mpsc::UnboundedSender<Event>,
-    waiting: Mutex<BTreeMap<i32, oneshot::Sender<Handled>>>,
+    waiting: Mutex<SortedMap<i32, oneshot::Sender<Handled>>>,
     /// The client of the last request.
     peer: Mutex<Option<Arc<Peer>>>,
 }

@@ -4,7 +4,6 @@
 //! disk and in force. It fails with `KafkaStorageError` if the disk is full, and with `RequestTimedOut` at shutdown, in
 //! which case the outcome is unknown.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::engine::access::{
 };
 use crate::engine::coordinator::access::select_acls;
 use crate::engine::quota::QuotaChange;
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedSet};
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::futures::blocking;
 use crate::runtime::messages::{Command, Reply};
@@ -42,7 +41,7 @@ impl Broker {
     #[must_use]
     pub fn with_authorizer(mut self, settings: &Authorizer) -> Self {
         self.policy = settings.enabled.then(|| Policy {
-            super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect_btree(),
+            super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
             allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
         });
         self
@@ -104,8 +103,7 @@ impl Broker {
 
 /// Splits the distinct ACLs into commits, with those that deny at the end.
 fn in_turns(matched: &[Vec<Acl>]) -> Vec<Vec<&Acl>> {
-    let ordered: BTreeSet<_> =
-        matched.iter().flatten().map(|acl| (acl.permission == Permission::Deny, acl)).collect_btree();
+    let ordered: SortedSet<_> = matched.iter().flatten().map(|acl| (acl.permission == Permission::Deny, acl)).collect();
     let (mut turns, mut bytes) = (Vec::<Vec<&Acl>>::new(), 0_usize);
     for (_, acl) in ordered {
         match turns.last_mut() {

@@ -1,6 +1,5 @@
 //! The [`Broker`] methods for admin clients and operators: topics, groups and transactions.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Topic};
@@ -9,7 +8,7 @@ use crate::engine::coordinator::groups::GroupTopics;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
 use crate::engine::group::{GroupDescription, GroupListing};
 use crate::engine::partition::{AdminMarker, ProducerState};
-use crate::engine::{GroupId, Offset, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
 use crate::runtime::broker::{Broker, await_reply, expect_reply, new_topic_id, unexpected_reply};
 use crate::runtime::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
 use crate::runtime::messages::{
@@ -161,8 +160,8 @@ impl Broker {
     }
 
     /// Returns all visible committed offsets. They are read in pages, so that no commit waits for the whole scan.
-    pub async fn visible_offsets(&self) -> Result<BTreeMap<OffsetKey, VisibleOffset>, Refusal> {
-        let (mut all, mut from) = (BTreeMap::new(), None);
+    pub async fn visible_offsets(&self) -> Result<SortedMap<OffsetKey, VisibleOffset>, Refusal> {
+        let (mut all, mut from) = (SortedMap::new(), None);
         loop {
             let page = expect_reply!(Reply::VisibleOffsets, self.query(StateQuery::Offsets(from)).await?)?;
             let (full, before) = (page.len() >= OFFSETS_PER_QUERY, all.len());
@@ -175,8 +174,8 @@ impl Broker {
     }
 
     /// Returns the topics that each group's members subscribe to. They are read in pages.
-    pub async fn group_topics(&self) -> Result<BTreeMap<GroupId, GroupTopics>, Refusal> {
-        let (mut all, mut from) = (BTreeMap::new(), None);
+    pub async fn group_topics(&self) -> Result<SortedMap<GroupId, GroupTopics>, Refusal> {
+        let (mut all, mut from) = (SortedMap::new(), None);
         loop {
             let page = expect_reply!(Reply::Reads, self.query(StateQuery::Reads(from)).await?)?;
             let (full, before) = (page.len() >= GROUPS_PER_QUERY, all.len());

@@ -5,7 +5,6 @@
 //! can open it. While a backup is active no file is removed or replaced, and no checkpoint changes `meta.db` until it is copied.
 //! Readers are not affected.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +15,7 @@ use tokio::sync::oneshot;
 
 use crate::clock::Clock;
 use crate::engine::log::segments::parse_file_name;
-use crate::engine::{CollectBTree, Now, Offset, PartitionId, TopicId};
+use crate::engine::{Now, Offset, PartitionId, SortedMap, SortedSet, TopicId};
 use crate::runtime::broker::Broker;
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::messages::{CoordinatorMessage, PartitionMessage};
@@ -110,7 +109,7 @@ struct ActiveBackup {
     until_mono_ms: i64,
     meta: MetaCopy,
     /// The partitions with segments whose removal is postponed.
-    segments: BTreeSet<PartitionId>,
+    segments: SortedSet<PartitionId>,
     /// The directories whose removal is postponed.
     dirs: Vec<(Arc<dyn Disk>, PathBuf)>,
     cuts: Vec<TailCut>,
@@ -132,7 +131,7 @@ enum MetaCopy {
 /// Asks the coordinator's thread for a capture. It brings the files of the partitions that are not open.
 struct CaptureRequest {
     number: i64,
-    unopened: Arc<BTreeMap<PartitionId, FilesLookup>>,
+    unopened: Arc<SortedMap<PartitionId, FilesLookup>>,
     to: oneshot::Sender<Option<Result<BackupPoint, String>>>,
 }
 
@@ -198,7 +197,7 @@ impl Backups {
             return Err(BackupRefusal::Busy);
         }
         let (number, until_mono_ms) = (now.wall_ms, now.mono_ms.saturating_add(LEASE_MS));
-        let (segments, dirs, cuts) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let (segments, dirs, cuts) = (SortedSet::new(), Vec::new(), Vec::new());
         *active = Some(ActiveBackup { number, until_mono_ms, meta: MetaCopy::Wanted, segments, dirs, cuts });
         self.is_active.store(true, Ordering::Release);
         Ok(number)
@@ -329,8 +328,8 @@ impl Broker {
 }
 
 /// Lists the files of the partitions that have not been opened since startup.
-fn unopened(router: &Router) -> BTreeMap<PartitionId, FilesLookup> {
+fn unopened(router: &Router) -> SortedMap<PartitionId, FilesLookup> {
     let starts = router.partitions.starts();
     let slots = router.partitions.all().into_iter();
-    slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect_btree()
+    slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect()
 }

@@ -2,7 +2,6 @@
 
 mod produce;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -19,7 +18,7 @@ use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, Leavi
 use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::Addition;
 use crate::engine::{
-    GroupId, MemberClaim, MemberId, Outcome, PartitionId, Producer, Refusal, TopicId, TransactionalId,
+    GroupId, MemberClaim, MemberId, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
 use crate::metrics::Metrics;
 use crate::runtime::aborts::Aborts;
@@ -398,7 +397,7 @@ const SLACK: usize = 64;
 
 /// Caches the effective settings of each topic, so that they are not computed for every request.
 #[derive(Default)]
-struct SettingsCache(RwLock<BTreeMap<TopicId, CacheEntry>>);
+struct SettingsCache(RwLock<SortedMap<TopicId, CacheEntry>>);
 
 type CacheEntry = (Arc<Topic>, Arc<LogSettings>);
 

@@ -1,7 +1,6 @@
 //! Runs slow decompression and recompression on a few blocking threads, within a memory limit. A connection's later
 //! batches wait behind a slow one, because they must be stored in the order in which they were sent.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -9,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as Turns, MutexGuard, Semaphore};
 
+use crate::engine::SortedMap;
 use crate::engine::batch::CodecBudget;
 use crate::runtime::log_reads::Reserved;
 
@@ -135,7 +135,7 @@ impl RecompressBudget<'_> {
 /// The queues of the connections that have a slow request.
 #[derive(Default)]
 struct ConnectionQueues {
-    by_connection: Mutex<BTreeMap<u64, Arc<Turns<()>>>>,
+    by_connection: Mutex<SortedMap<u64, Arc<Turns<()>>>>,
     /// Lets requests skip the lock while there is no queue. This is safe because only a connection's own requests
     /// create and use its queue, and they arrive one at a time.
     count: AtomicUsize,

@@ -1,6 +1,5 @@
 //! The [`Broker`] methods for groups of the consumer protocol (KIP-848).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::engine::access::{Operation, Permissions, ResourceType};
@@ -8,7 +7,7 @@ use crate::engine::catalog::Topic;
 use crate::engine::group::consumer::{
     ConsumerDescription, HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
 };
-use crate::engine::{GroupId, Refusal, TopicName};
+use crate::engine::{GroupId, Refusal, SortedSet, TopicName};
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{Command, Reply, StateQuery};
 
@@ -52,11 +51,11 @@ impl Broker {
         &self,
         text: &str,
         permissions: &Permissions,
-    ) -> Result<BTreeSet<TopicName>, HeartbeatError> {
+    ) -> Result<SortedSet<TopicName>, HeartbeatError> {
         let catalog = self.catalog();
         let is_visible =
             |topic: &&Arc<Topic>| permissions.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
-        let (mut topics, mut matched) = (catalog.iter().peekable(), BTreeSet::new());
+        let (mut topics, mut matched) = (catalog.iter().peekable(), SortedSet::new());
         loop {
             // It is compiled for each round, so that thousands of waiting requests hold no compiled patterns.
             let pattern = Pattern::compile(text)?;

@@ -1,11 +1,11 @@
 //! The log and the count of denied requests. Clients retry, so most denials are only counted (C-105).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use parking_lot::Mutex;
 
 use crate::engine::access::{Operation, Principal, ResourceType};
+use crate::engine::{SortedMap, SortedSet};
 use crate::metrics::DeniedResource;
 use crate::runtime::broker::Broker;
 
@@ -42,7 +42,7 @@ pub(super) struct Denials(Mutex<Window>);
 #[derive(Debug, Default)]
 struct Window {
     began_ms: i64,
-    logged: BTreeMap<Principal, BTreeSet<Right>>,
+    logged: SortedMap<Principal, SortedSet<Right>>,
     silenced: u64,
 }
 

@@ -10,7 +10,6 @@
 
 mod metrics;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -22,7 +21,7 @@ use crate::engine::group::share::Tally;
 use crate::engine::group::{Departure, DepartureReason};
 use crate::engine::txn::end::{EndCause, PendingMarkers};
 use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, TopicName, TransactionalId};
+use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId};
 use crate::metrics::{Metrics, PreviousClient, SequenceError};
 use crate::runtime::fencing::{ConnectedClients, Fencing, FencingLog};
 use crate::runtime::history::History;
@@ -137,7 +136,7 @@ pub struct Events {
     tracer: Option<Arc<dyn TxnTracer>>,
     history: Option<Arc<History>>,
     /// The groups whose unguarded offsets have been logged. Each is logged once.
-    unguarded: Arc<Mutex<BTreeSet<GroupId>>>,
+    unguarded: Arc<Mutex<SortedSet<GroupId>>>,
 }
 
 impl Events {

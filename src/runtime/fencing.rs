@@ -2,7 +2,6 @@
 //!
 //! This module only reports. The epoch checks that fence a producer are in `engine::txn` and `engine::partition`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use crate::engine::coordinator::clients::{LastClient, TxnClient};
-use crate::engine::{Now, Producer, TransactionalId};
+use crate::engine::{Now, Producer, SortedMap, SortedSet, TransactionalId};
 use crate::metrics::{FencingReason, PreviousClient};
 
 /// The limit on lines about one id in a window. An ordinary fencing needs two or three: the takeover, and the old
@@ -47,7 +46,7 @@ impl Fencing {
 /// The open connections. They show whether a fenced client was still connected, and affect no decision.
 #[derive(Debug, Default)]
 pub struct ConnectedClients {
-    addresses: Mutex<BTreeSet<SocketAddr>>,
+    addresses: Mutex<SortedSet<SocketAddr>>,
     pub(super) expected: ExpectedProducers,
 }
 
@@ -56,7 +55,7 @@ pub struct ConnectedClients {
 #[derive(Debug, Default)]
 pub struct ExpectedProducers {
     left: AtomicUsize,
-    producers: Mutex<BTreeMap<TransactionalId, Producer>>,
+    producers: Mutex<SortedMap<TransactionalId, Producer>>,
 }
 
 impl ExpectedProducers {
@@ -113,7 +112,7 @@ pub struct FencingLog {
 
 #[derive(Debug, Default)]
 struct LogWindows {
-    ids: BTreeMap<TransactionalId, Window>,
+    ids: SortedMap<TransactionalId, Window>,
     checked_mono_ms: i64,
 }
 
@@ -203,7 +202,7 @@ impl FencingLog {
             return Vec::new();
         }
         windows.checked_mono_ms = now.mono_ms;
-        let expired: Vec<_> = windows.ids.extract_if(.., |_, window| window.is_expired(now)).collect();
+        let expired = windows.ids.take_where(|_, window| window.is_expired(now));
         let unreported = expired.into_iter().filter(|(_, window)| window.left_out > 0);
         unreported.map(|(id, window)| (id, window.left_out)).collect()
     }

@@ -1,9 +1,8 @@
 //! Finds the offsets of partitions that have not been used since startup, without opening them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::{CollectBTree, Offset, PartitionId};
+use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::runtime::broker::Broker;
 use crate::runtime::partition::published::{Availability, Published};
 use crate::runtime::router::Router;
@@ -33,14 +32,14 @@ impl Broker {
     /// Derives the offsets of unopened partitions from file names and sizes, and omits those that need recovery first.
     /// It also omits those with a transaction that startup could not open. A damaged partition reports its last known
     /// end.
-    pub async fn closed_ends(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
+    pub async fn closed_ends(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
         let router = Arc::clone(self.router());
-        let scan = move || -> BTreeMap<PartitionId, LogEnds> {
-            parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect_btree()
+        let scan = move || -> SortedMap<PartitionId, LogEnds> {
+            parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect()
         };
         super::futures::blocking(scan).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the scan of partition end offsets failed");
-            BTreeMap::new()
+            SortedMap::new()
         })
     }
 }

@@ -6,7 +6,6 @@
 
 mod damage;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
@@ -18,7 +17,7 @@ use crate::engine::batch::Header;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::Incarnations;
 use crate::engine::partition::MarkerRequest;
-use crate::engine::{Now, Offset, PartitionId, Producer, TransactionalId};
+use crate::engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::group_commit::GroupCommit;
@@ -139,7 +138,7 @@ impl Mailbox {
 /// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown. `damage` has
 /// those that record damage.
 pub struct Partitions {
-    slots: RwLock<BTreeMap<PartitionId, Arc<Slot>>>,
+    slots: RwLock<SortedMap<PartitionId, Arc<Slot>>>,
     settings: PartitionSettings,
     clock: Clock,
     work: WorkQueue<Work>,
@@ -150,12 +149,12 @@ pub struct Partitions {
     /// See [`STALL_MS`].
     inline_from_mono_ms: AtomicI64,
     /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
-    damages: Mutex<BTreeMap<PartitionId, String>>,
+    damages: Mutex<SortedMap<PartitionId, String>>,
     /// For each partition whose only damage is a read that the device refused, the offset of that read.
-    failed_reads: Mutex<BTreeMap<PartitionId, Offset>>,
-    waiting_for_space: Mutex<BTreeSet<PartitionId>>,
+    failed_reads: Mutex<SortedMap<PartitionId, Offset>>,
+    waiting_for_space: Mutex<SortedSet<PartitionId>>,
     /// Deleted partitions whose directory may still exist, by [`Slot::dir`].
-    deleted: Mutex<BTreeMap<OsString, Vec<Arc<Slot>>>>,
+    deleted: Mutex<SortedMap<OsString, Vec<Arc<Slot>>>>,
 }
 
 /// Adding and removing partitions.
@@ -287,7 +286,7 @@ impl Partitions {
     /// `unopened` holds earlier lookups, each valid until its partition is opened.
     pub(in crate::runtime) fn files(
         &self,
-        unopened: &BTreeMap<PartitionId, FilesLookup>,
+        unopened: &SortedMap<PartitionId, FilesLookup>,
     ) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
         let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.lifecycle.lock().files(unopened.get(part));
@@ -308,7 +307,7 @@ impl Partitions {
 
     /// Hands the partitions to the test harness, which has no threads.
     #[cfg(any(test, simulator))]
-    pub(crate) fn into_lifecycles(self) -> BTreeMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
+    pub(crate) fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
         let slots = self.slots.into_inner().into_iter();
         let lifecycle =
             |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.lifecycle.into_inner())));

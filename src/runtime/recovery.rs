@@ -3,7 +3,6 @@
 //! It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
 //! The ordinary partition owners do the writing.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::config::Durability;
@@ -12,7 +11,7 @@ use crate::engine::coordinator::recover::Reconciled;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{Grant, MarkerRequest};
 use crate::engine::txn::end::{MarkerState, PendingMarkers, after_failure};
-use crate::engine::{CollectBTree, Now, Offset, Outcome, PartitionId, Producer};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 use crate::runtime::events::Event;
 use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
@@ -32,7 +31,7 @@ pub struct PartitionRecovery<'a> {
     pub clean: bool,
     pub source: &'a dyn Fn(PartitionId, &PartitionRow) -> Option<PartitionSource>,
     /// The result of the journal replay for each log.
-    pub replayed: &'a BTreeMap<PartitionId, ReplayedLog>,
+    pub replayed: &'a SortedMap<PartitionId, ReplayedLog>,
     pub now: Now,
 }
 
@@ -45,10 +44,10 @@ struct OpenedPartition {
 /// The partitions that recovery tried to open.
 #[derive(Default)]
 struct RecoveredPartitions {
-    opened: BTreeMap<PartitionId, OpenedPartition>,
-    damaged: BTreeSet<PartitionId>,
+    opened: SortedMap<PartitionId, OpenedPartition>,
+    damaged: SortedSet<PartitionId>,
     /// The partitions that could not be opened for lack of disk space or file descriptors.
-    unopened: BTreeMap<PartitionId, (PartitionSource, MarkerBacklog)>,
+    unopened: SortedMap<PartitionId, (PartitionSource, MarkerBacklog)>,
 }
 
 impl PartitionRecovery<'_> {
@@ -134,16 +133,16 @@ impl PartitionRecovery<'_> {
 
     /// Returns the partitions with a pending marker or an open transaction. After a crash it adds all that were ever in
     /// a transaction, because their logs may hold one whose row was lost.
-    fn needed(&self) -> BTreeSet<PartitionId> {
+    fn needed(&self) -> SortedSet<PartitionId> {
         let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
         let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && !self.clean);
-        pending.chain(open).chain(unclean.map(|(part, _)| part)).collect_btree()
+        pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
     }
 
     /// Returns the log ends that commit decisions prove to have been on disk.
-    fn durable_ends(&self) -> BTreeMap<PartitionId, Offset> {
-        let mut ends: BTreeMap<PartitionId, Offset> = BTreeMap::new();
+    fn durable_ends(&self) -> SortedMap<PartitionId, Offset> {
+        let mut ends: SortedMap<PartitionId, Offset> = SortedMap::new();
         // With relaxed durability a commit does not wait for the disk, so it proves nothing.
         let proved = self.settings.config.durability == Durability::Strict;
         let commits =
@@ -158,7 +157,7 @@ impl PartitionRecovery<'_> {
     }
 
     /// Gives partitions the start times of transactions whose markers are still pending. Logs do not store them.
-    fn restore_start_times(&self, opened: &mut BTreeMap<PartitionId, OpenedPartition>) {
+    fn restore_start_times(&self, opened: &mut SortedMap<PartitionId, OpenedPartition>) {
         for (decision_id, pending) in self.coordinator.pending_decisions() {
             let began = self.coordinator.decided_txn_start_ms(decision_id, pending);
             for part in pending.parts.keys() {
@@ -237,8 +236,8 @@ impl PartitionRecovery<'_> {
     }
 
     /// Restores the grants of all open transactions, so that they can continue to write.
-    fn grant(&mut self, opened: &mut BTreeMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
-        let mut grants: BTreeMap<PartitionId, Vec<PartitionMessage>> = BTreeMap::new();
+    fn grant(&mut self, opened: &mut SortedMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
+        let mut grants: SortedMap<PartitionId, Vec<PartitionMessage>> = SortedMap::new();
         for (id, txn, ongoing) in self.coordinator.open_transactions() {
             let (txn_no, started_wall_ms) = (ongoing.number, ongoing.started_wall_ms);
             let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
@@ -264,7 +263,7 @@ fn is_completed(coordinator: &CoordinatorState, decision_id: u64) -> bool {
 impl OpenedPartition {
     /// Returns the transactions that are open in the log and have no marker in the backlog.
     fn undecided(&self) -> impl Iterator<Item = Producer> {
-        let pending: BTreeSet<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect_btree();
+        let pending: SortedSet<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect();
         self.owner.open_transactions().into_iter().filter(move |open| !pending.contains(&open.id))
     }
 }

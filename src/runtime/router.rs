@@ -1,15 +1,14 @@
 //! Delivers messages to the coordinator and the partitions, and hands their replies to the waiting requests.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{oneshot, watch};
 
-use crate::engine::ReplyTo;
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
+use crate::engine::{ReplyTo, SortedMap};
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, Reply};
@@ -166,12 +165,12 @@ const SHARDS: usize = 16;
 /// The requests that wait for a reply. Each [`ReplyTo`] is used once, so a reply to a canceled request is dropped.
 pub struct PendingReplies {
     next: AtomicU64,
-    shards: [Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>; SHARDS],
+    shards: [Mutex<SortedMap<u64, oneshot::Sender<Reply>>>; SHARDS],
 }
 
 impl Default for PendingReplies {
     fn default() -> Self {
-        Self { next: AtomicU64::new(1), shards: std::array::from_fn(|_| Mutex::new(BTreeMap::new())) }
+        Self { next: AtomicU64::new(1), shards: std::array::from_fn(|_| Mutex::new(SortedMap::new())) }
     }
 }
 
@@ -200,7 +199,7 @@ impl PendingReplies {
         }
     }
 
-    fn shard(&self, number: u64) -> Option<&Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>> {
+    fn shard(&self, number: u64) -> Option<&Mutex<SortedMap<u64, oneshot::Sender<Reply>>>> {
         let shards = u64::try_from(SHARDS).unwrap_or(1);
         self.shards.get(usize::try_from(number % shards).unwrap_or(0))
     }

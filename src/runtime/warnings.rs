@@ -1,12 +1,10 @@
 //! Rate-limited warnings about storage errors and limits. Clients retry, and a line per attempt would flood the log.
 
-use std::collections::BTreeMap;
-
 use parking_lot::Mutex;
 
 use crate::engine::coordinator::memory::StateKind;
 use crate::engine::coordinator::{LimitKind, ReachedLimit};
-use crate::engine::{Now, PartitionId};
+use crate::engine::{Now, PartitionId, SortedMap};
 use crate::store::StoreError;
 
 /// The minimum time between two warnings with the same text.
@@ -14,7 +12,7 @@ const SILENCE_MS: i64 = 10_000;
 
 /// The time at which each warning was last logged.
 #[derive(Debug, Default)]
-pub struct WarningLog(Mutex<BTreeMap<&'static str, LastLogged>>);
+pub struct WarningLog(Mutex<SortedMap<&'static str, LastLogged>>);
 
 #[derive(Debug)]
 struct LastLogged {

@@ -1,13 +1,11 @@
 //! Creates development certificates and the declared users and ACLs before clients are served. Startup fails if a
 //! change cannot be stored, because it may have been meant to revoke access.
 
-use std::collections::BTreeSet;
-
 use super::StartError;
 use crate::auth::{dev_certs, scram};
 use crate::config::{Config, DeclaredAcl};
 use crate::engine::access::{AclFilter, CredentialChange, Principal, ScramMechanism};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedSet};
 use crate::runtime::broker::Broker;
 
 /// How many undeclared users or ACLs the log names.
@@ -59,8 +57,8 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
 /// Deletes undeclared users and ACLs, or warns that they stay.
 async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> {
     let access = broker.access();
-    let names: BTreeSet<_> = config.users.iter().map(|user| user.name.as_str()).collect_btree();
-    let rules: BTreeSet<_> = config.acls.iter().map(|acl| &acl.0).collect_btree();
+    let names: SortedSet<_> = config.users.iter().map(|user| user.name.as_str()).collect();
+    let rules: SortedSet<_> = config.acls.iter().map(|acl| &acl.0).collect();
     let users: Vec<_> = access.users().filter(|user| !names.contains(user)).collect();
     let acls: Vec<_> = access.acls().filter(|acl| !rules.contains(acl)).collect();
     if !config.remove_undeclared {

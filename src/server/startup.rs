@@ -15,7 +15,6 @@
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,7 +40,7 @@ use crate::engine::coordinator::CoordinatorState;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
-use crate::engine::{CollectBTree, TopicId};
+use crate::engine::{SortedMap, TopicId};
 use crate::http::admin::Ops;
 use crate::http::console;
 use crate::metrics::Metrics;
@@ -325,12 +324,12 @@ fn remove_deleted_topics(disk: &dyn Disk, catalog: &Catalog, starts: &Incarnatio
 }
 
 /// Maps the directory of every partition to its topic.
-fn dirs(catalog: &Catalog) -> BTreeMap<String, TopicId> {
+fn dirs(catalog: &Catalog) -> SortedMap<String, TopicId> {
     let of = |topic: &Arc<Topic>| {
         let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
         (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
     };
-    catalog.iter().flat_map(of).collect_btree()
+    catalog.iter().flat_map(of).collect()
 }
 
 /// Step 7: connects the coordinator and the partitions through a router, and starts their threads.

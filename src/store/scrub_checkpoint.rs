@@ -2,11 +2,10 @@
 //!
 //! The file is never flushed. If it is lost or torn, its checksum fails and a new pass begins.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-use crate::engine::{CollectBTree, Offset, PartitionId};
+use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::names::SCRUB_FILE;
@@ -26,7 +25,7 @@ pub struct ScrubCheckpoint {
     /// Where an unfinished pass goes on. It takes the partitions in the order of their ids.
     pub next: Option<(PartitionId, Offset)>,
     /// An offset in the first damaged segment of each partition. Startup verifies these again.
-    pub damaged: BTreeMap<PartitionId, Offset>,
+    pub damaged: SortedMap<PartitionId, Offset>,
 }
 
 impl ScrubCheckpoint {
@@ -60,7 +59,7 @@ impl ScrubCheckpoint {
         let time = |field: &str| field.parse().ok().filter(|ms| *ms >= 0);
         let mut lines = text.lines().skip(1);
         let (began, finished) = lines.next()?.split_once(' ')?;
-        let (next, damaged) = (place(lines.next()?), lines.filter_map(place).collect_btree());
+        let (next, damaged) = (place(lines.next()?), lines.filter_map(place).collect());
         let found = Self { began_wall_ms: time(began), finished_wall_ms: time(finished), next, damaged };
         (found.to_text() == text).then_some(found)
     }
@@ -74,7 +73,7 @@ mod tests {
     #[test]
     fn a_changed_or_torn_file_is_not_used() {
         let (disk, path) = (MemDisk::default(), Path::new(SCRUB_FILE));
-        let damaged = BTreeMap::from([(PartitionId(2), 70), (PartitionId(9), 0)]);
+        let damaged = SortedMap::from([(PartitionId(2), 70), (PartitionId(9), 0)]);
         let full = ScrubCheckpoint {
             began_wall_ms: Some(5),
             finished_wall_ms: Some(3),

@@ -5,7 +5,6 @@
 //! and the directory's identity, and a storage failure removes it. It is therefore never flushed. Without it, recovery
 //! assumes a power cut, which is also right for a copy, a snapshot and a backup.
 
-use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::engine::log::scan::Tail;
-use crate::engine::{CollectBTree, PartitionId};
+use crate::engine::{PartitionId, SortedSet};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File, read_file};
 use crate::store::names::THIS_BOOT;
@@ -30,7 +29,7 @@ pub struct BootNotes {
     /// Partitions from this id on were created since then.
     first_new: i64,
     /// The older partitions whose logs have been opened since then. Any other may still have a torn tail.
-    recovered: BTreeSet<PartitionId>,
+    recovered: SortedSet<PartitionId>,
     /// The number of commits that `meta.db` must hold.
     pub commits: u64,
     /// Where the next record goes.
@@ -51,7 +50,7 @@ impl BootNotes {
         let (Some(Some(first_new)), Some(commits)) = (numbers.next(), numbers.next()) else { return Ok(None) };
         Ok(Some(Self {
             first_new,
-            recovered: numbers.flatten().map(PartitionId).collect_btree(),
+            recovered: numbers.flatten().map(PartitionId).collect(),
             commits: commits.map_or(0, i64::cast_unsigned),
             end: records.as_flattened().len() as u64,
         }))
@@ -85,7 +84,7 @@ impl ThisBoot {
             None => {
                 let front = [encode(seed, next_part), encode(seed, 0)].concat();
                 let write = |file: Arc<dyn File>| file.write_at(&[IoSlice::new(&front)], FIRST_NEW_AT).map(|()| file);
-                let (recovered, end) = (BTreeSet::new(), RECOVERED_AT as u64);
+                let (recovered, end) = (SortedSet::new(), RECOVERED_AT as u64);
                 (disk.create(path).and_then(write), BootNotes { first_new: next_part, recovered, commits: 0, end })
             }
         };

@@ -1,12 +1,13 @@
 //! Enforces `log.max_lines_per_second`, so that a client that causes a line with every request cannot fill the disk.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use tracing::{Level, Metadata};
+
+use crate::engine::SortedSet;
 
 /// Decides which lines are written.
 pub(super) struct Throttle {
@@ -22,7 +23,7 @@ struct Second {
     written: u32,
     dropped: u64,
     /// The call sites that have logged.
-    sources: BTreeSet<&'static str>,
+    sources: SortedSet<&'static str>,
 }
 
 impl Throttle {

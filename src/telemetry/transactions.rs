@@ -5,7 +5,7 @@
 
 mod spans;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::export::SpanCounts;
 use crate::engine::txn::end::EndCause;
-use crate::engine::{CollectBTree, Outcome, PartitionId, Producer, TransactionalId};
+use crate::engine::{Outcome, PartitionId, Producer, SortedMap, TransactionalId};
 use crate::runtime::events::{Decision, Event, NamedPartition};
 use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::MarkerStatus;
@@ -40,10 +40,10 @@ pub(super) struct Transactions {
 
 #[derive(Default)]
 struct TracedTxns {
-    by_number: BTreeMap<u64, TxnTrace>,
+    by_number: SortedMap<u64, TxnTrace>,
     /// The number of each id's latest transaction.
-    by_id: BTreeMap<TransactionalId, u64>,
-    by_decision: BTreeMap<u64, u64>,
+    by_id: SortedMap<TransactionalId, u64>,
+    by_decision: SortedMap<u64, u64>,
 }
 
 /// The data collected so far for one transaction's trace.
@@ -71,7 +71,7 @@ struct Decided {
     cause: EndCause,
     /// When the first marker was requested. The decision may reach the disk later, with the markers.
     first_request: Option<SystemTime>,
-    markers: BTreeMap<PartitionId, Marker>,
+    markers: SortedMap<PartitionId, Marker>,
     /// The total number of partitions, including those without a marker span.
     partitions: usize,
 }
@@ -289,7 +289,7 @@ impl Decided {
         partitions: usize,
     ) -> Self {
         let first = named.iter().take(MAX_MARKERS);
-        let markers = first.map(|partition| (partition.part, Marker::at(partition.clone()))).collect_btree();
+        let markers = first.map(|partition| (partition.part, Marker::at(partition.clone()))).collect();
         Self { at, decision_id, outcome, cause, first_request: None, markers, partitions }
     }
 

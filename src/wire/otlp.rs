@@ -3,8 +3,6 @@
 //! A decoded message can be a hundred times as large as its bytes. So the outer lists are walked in place, and only one
 //! metric of bounded size is decoded at a time.
 
-use std::collections::BTreeMap;
-
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::{AggregationTemporality, Metric, number_data_point};
@@ -12,7 +10,7 @@ use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedMap};
 
 /// The largest metric or resource. Kafka's clients write about a hundred bytes for each.
 const MAX_MESSAGE_BYTES: usize = 32 << 10;
@@ -44,7 +42,7 @@ pub struct Sample {
     pub name: String,
     pub kind: SampleKind,
     /// The attributes of the data point and of its resource.
-    pub labels: BTreeMap<String, String>,
+    pub labels: SortedMap<String, String>,
     pub value: f64,
 }
 
@@ -66,9 +64,9 @@ pub fn read(payload: &[u8], mut each: impl FnMut(Sample)) -> Result<(), Refusal>
         (weight <= MAX_WEIGHT).then(|| each(sample)).ok_or(Refusal::TelemetryTooLarge)
     };
     for_each_field(payload, RESOURCE_METRICS, |resource_metrics| {
-        let mut shared = BTreeMap::new();
+        let mut shared = SortedMap::new();
         for_each_field(resource_metrics, RESOURCE, |resource| {
-            shared = labels(decode::<Resource>(resource)?.attributes).collect_btree();
+            shared = labels(decode::<Resource>(resource)?.attributes).collect();
             Ok(())
         })?;
         for_each_field(resource_metrics, SCOPE_METRICS, |scope_metrics| {
@@ -104,7 +102,7 @@ fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, Refusal> {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a value is only shown, and is exact up to 2^53")]
-fn samples(metric: Metric, shared: &BTreeMap<String, String>) -> impl Iterator<Item = Sample> {
+fn samples(metric: Metric, shared: &SortedMap<String, String>) -> impl Iterator<Item = Sample> {
     let (kind, points) = match metric.data {
         Some(Data::Gauge(gauge)) => (SampleKind::Gauge, gauge.data_points),
         Some(Data::Sum(sum)) if sum.aggregation_temporality() == AggregationTemporality::Delta => {
@@ -120,7 +118,7 @@ fn samples(metric: Metric, shared: &BTreeMap<String, String>) -> impl Iterator<I
             number_data_point::Value::AsDouble(value) => value,
             number_data_point::Value::AsInt(value) => value as f64,
         };
-        let labels = shared.clone().into_iter().chain(labels(point.attributes)).collect_btree();
+        let labels = shared.clone().into_iter().chain(labels(point.attributes)).collect();
         Some(Sample { name: metric.name.clone(), kind, labels, value })
     })
 }

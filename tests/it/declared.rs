@@ -1,8 +1,7 @@
 //! Topics that the configuration declares.
 
-use std::collections::BTreeMap;
-
 use oncelog::config::DeclaredTopic;
+use oncelog::engine::SortedMap;
 use oncelog::server::{Dependencies, start};
 
 use crate::broker::{TestBroker, config};
@@ -12,7 +11,8 @@ use crate::raw::batch::Batch;
 const SET: i8 = 0;
 
 fn declared(name: &str, partitions: Option<i32>, configs: &[(&str, &str)]) -> DeclaredTopic {
-    let configs: BTreeMap<_, _> = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let configs: SortedMap<_, _> =
+        configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     DeclaredTopic { name: name.to_owned(), partitions, configs }
 }
 

@@ -1,6 +1,5 @@
 //! Injected faults. Each is visible to clients, ends, and breaks no guarantee.
 
-use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,6 +8,7 @@ use std::thread;
 use kafka_protocol::messages::FindCoordinatorRequest;
 use oncelog::clock::Clock;
 use oncelog::config::DeclaredTopic;
+use oncelog::engine::SortedMap;
 use serde_json::Value;
 
 use crate::broker::TestBroker;
@@ -34,7 +34,7 @@ fn broker() -> TestBroker {
 
 /// Starts a broker with a declared topic.
 fn declaring(name: &str, partitions: i32) -> TestBroker {
-    let configs = BTreeMap::from([("retention.ms".to_owned(), "5000000".to_owned())]);
+    let configs = SortedMap::from([("retention.ms".to_owned(), "5000000".to_owned())]);
     TestBroker::with(|config| {
         config.faults.enabled = true;
         config.create_topics = vec![DeclaredTopic { name: name.to_owned(), partitions: Some(partitions), configs }];
@@ -450,7 +450,7 @@ fn a_declaration_that_cannot_be_leaves_everything() {
     broker.stop();
     broker.reconfigure(|config| {
         let name = "__consumer_offsets".to_owned();
-        config.create_topics = vec![DeclaredTopic { name, partitions: None, configs: BTreeMap::new() }];
+        config.create_topics = vec![DeclaredTopic { name, partitions: None, configs: SortedMap::new() }];
     });
     broker.start_again(|_| {});
     cause(&broker, "disk-full");

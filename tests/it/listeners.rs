@@ -1,9 +1,8 @@
 //! With several listeners, each client gets the advertised address of the listener that it connected to.
 
-use std::collections::BTreeMap;
-
 use kafka_protocol::messages::{DescribeClusterRequest, FindCoordinatorRequest};
 use oncelog::config::{Config, Environment, Flags};
+use oncelog::engine::SortedMap;
 
 use crate::broker::TestBroker;
 use crate::raw::{Client, text};
@@ -21,7 +20,7 @@ const ADVERTISED: &[(&str, &str, i32)] =
 #[test]
 fn each_client_is_sent_to_the_address_of_its_own_listener() {
     let vars =
-        VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect::<BTreeMap<_, _>>();
+        VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect::<SortedMap<_, _>>();
     let around = Environment { vars, ..Environment::default() };
     let listeners = Config::load(&Flags::default(), &around).unwrap().config.listeners;
     let broker = TestBroker::with(|config| config.listeners = listeners);

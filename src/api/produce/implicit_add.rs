@@ -7,9 +7,9 @@ use kafka_protocol::messages::ProduceRequest;
 
 use super::Validated;
 use crate::api::{Call, Ctx};
+use crate::engine::PartitionId;
 use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::Addition;
-use crate::engine::{CollectBTree, PartitionId};
 use crate::runtime::broker::Batch;
 use crate::wire::codes;
 
@@ -34,7 +34,7 @@ pub(super) async fn add(ctx: &Ctx, call: &Call, validated: &mut [Validated]) {
     let Some((id, producer)) = first.and_then(|(_, batch)| batch.id.clone().zip(batch.header.producer())) else {
         return;
     };
-    let parts = validated.iter().filter_map(transactional).map(|(part, _)| part).collect_btree();
+    let parts = validated.iter().filter_map(transactional).map(|(part, _)| part).collect();
     let Err(refusal) = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts), call.client()).await else { return };
     for one in validated {
         let Some((part, batch)) = transactional(one) else { continue };

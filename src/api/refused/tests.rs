@@ -1,4 +1,3 @@
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use kafka_protocol::messages::*;
@@ -8,6 +7,7 @@ use super::{can_be_refused, refused};
 use crate::api::Close;
 use crate::api::data_tests::Bench;
 use crate::api::service::Handled;
+use crate::engine::SortedSet;
 use crate::wire::Api;
 use crate::wire::guard::tests::sample;
 
@@ -15,7 +15,7 @@ use crate::wire::guard::tests::sample;
 const CODE: i16 = 77;
 
 /// Checks in each version of the codec that the response carries the code, for a request with one element in every array.
-fn check<R: Request>(bench: &Bench, checked: &mut BTreeSet<Api>)
+fn check<R: Request>(bench: &Bench, checked: &mut SortedSet<Api>)
 where
     R::Response: Debug + Decodable,
 {
@@ -35,7 +35,7 @@ where
 
 macro_rules! check_all {
     ($bench:ident: $($request:ident)+) => {{
-        let mut checked = BTreeSet::new();
+        let mut checked = SortedSet::new();
         $(check::<$request>(&$bench, &mut checked);)+
         checked
     }};
@@ -55,7 +55,7 @@ async fn every_api_carries_the_code_in_every_version() {
         DescribeTransactionsRequest ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
         ShareGroupHeartbeatRequest ShareFetchRequest ShareAcknowledgeRequest AlterShareGroupOffsetsRequest
         DeleteShareGroupOffsetsRequest);
-    let refused: BTreeSet<Api> = Api::ALL.iter().copied().filter(|api| can_be_refused(*api)).collect();
+    let refused: SortedSet<Api> = Api::ALL.iter().copied().filter(|api| can_be_refused(*api)).collect();
     assert_eq!(checked, refused, "all that can be refused, and no others");
 }
 

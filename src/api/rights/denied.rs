@@ -1,7 +1,5 @@
 //! Responses to requests that are denied as a whole. They match Kafka's, and only echo the request.
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -34,7 +32,7 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use super::DENIED;
 use crate::api::refused::refused;
 use crate::api::{Call, Ctx, HandlerResult};
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 
 fn message() -> Option<StrBytes> {
     Some(StrBytes::from_static_str(DENIED))
@@ -90,8 +88,7 @@ pub(super) fn describe_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -
 pub(super) fn alter_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> HandlerResult {
     let request: AlterUserScramCredentialsRequest = call.decode()?;
     let deleted = request.deletions.into_iter().map(|deletion| deletion.name);
-    let users: BTreeSet<_> =
-        deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect_btree();
+    let users: SortedSet<_> = deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect();
     let result = AlterUserScramCredentialsResult::default().with_error_code(code).with_error_message(message());
     let results = users.into_iter().map(|user| result.clone().with_user(user));
     call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect()))

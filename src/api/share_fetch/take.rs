@@ -1,6 +1,5 @@
 //! Reads and acquires the records of a ShareFetch, and waits for them if there are none (G-704, G-705).
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,7 +14,7 @@ use crate::engine::coordinator::share_groups::Placement;
 use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
 use crate::engine::group::OffsetReset;
 use crate::engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
-use crate::engine::{Offset, PartitionId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal, SortedMap};
 use crate::runtime::futures::{first, join_all};
 use crate::runtime::log_reads::{Batches, Portion, ReadRange, Reserved};
 use crate::runtime::partition::published::Published;
@@ -46,7 +45,7 @@ pub(super) struct Taker<'a> {
     allowance: Allowance,
     max_bytes: usize,
     max_wait: Duration,
-    logs: BTreeMap<PartitionId, Log>,
+    logs: SortedMap<PartitionId, Log>,
     /// Once this has an entry, the response is sent.
     results: Results,
 }
@@ -74,7 +73,7 @@ impl<'a> Taker<'a> {
             allowance: Allowance::of(limits.max_records, !limits.is_strict),
             max_bytes: usize::try_from(limits.max_bytes).unwrap_or(0).min(FETCH_MAX_BYTES).min(quota_bytes),
             max_wait: Duration::from_millis(u64::try_from(limits.max_wait_ms).unwrap_or(0)),
-            logs: BTreeMap::new(),
+            logs: SortedMap::new(),
             results: Vec::new(),
         }
     }

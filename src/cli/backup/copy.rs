@@ -1,12 +1,11 @@
 //! Copies files without stalling a broker on the same file system.
 
-use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use super::manifest::BackupFile;
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 use crate::store::disk::{Disk, File, read_file};
 
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
@@ -72,7 +71,7 @@ fn sync_and_evict(copy: &dyn File) -> io::Result<()> {
 /// flush the writes of other programs and stall the broker.
 pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> {
     let parents = files.iter().filter_map(|file| Path::new(&file.path).parent()).chain([Path::new("")]);
-    let parents: Vec<&Path> = parents.collect_btree::<BTreeSet<_>>().into_iter().collect();
+    let parents: Vec<&Path> = parents.collect::<SortedSet<_>>().into_iter().collect();
     let files: Vec<&Path> = files.iter().map(|file| Path::new(&file.path)).collect();
     let each = |paths: &[&Path], sync: &(dyn Fn(&Path) -> io::Result<()> + Sync)| {
         std::thread::scope(|scope| {

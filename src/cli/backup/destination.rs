@@ -1,6 +1,5 @@
 //! Prepares the destination of a restore. Only a broker's own files are ever removed.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -8,7 +7,7 @@ use super::manifest::{self, Manifest};
 use super::print_progress;
 use super::restore::OldData;
 use crate::config::CERTS_DIR;
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
@@ -64,7 +63,7 @@ pub(super) fn clear(
             "{label} is not empty: move away what is there, name another directory, or have a broker's data removed with --replace"
         ));
     }
-    let wanted: BTreeSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect_btree();
+    let wanted: SortedSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect();
     let mut removable = Vec::new();
     for name in names.iter().filter(|name| ![RESTORE_UNFINISHED, LOCK].contains(&name.as_str())) {
         let path = data_dir.join(name);

@@ -1,6 +1,5 @@
 //! `backup.json` lists the files of a backup. It is written last, so its presence proves that the backup finished.
 
-use std::collections::BTreeSet;
 use std::io::IoSlice;
 use std::path::Path;
 
@@ -8,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::META;
 use super::copy::describe;
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 use crate::store::disk::{Disk, read_file};
 
 pub(super) const NAME: &str = "backup.json";
@@ -89,8 +88,7 @@ impl Manifest {
             return Err(format!("{META} is not among the files"));
         }
         // Each partition has at least its active segment.
-        let dirs: BTreeSet<&str> =
-            self.files.iter().filter_map(|file| Some(file.path.split_once('/')?.0)).collect_btree();
+        let dirs: SortedSet<&str> = self.files.iter().filter_map(|file| Some(file.path.split_once('/')?.0)).collect();
         if dirs.len() != self.partitions {
             return Err(format!("it has files of {} partitions, and names {}", dirs.len(), self.partitions));
         }

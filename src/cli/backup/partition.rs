@@ -1,6 +1,5 @@
 //! Copies a partition's files as of the backup point while the broker keeps writing to them.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +8,7 @@ use super::copy::{CancelCheck, copy, read, write};
 use super::manifest::BackupFile;
 use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
 use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
-use crate::engine::{CollectBTree, TopicId};
+use crate::engine::{SortedSet, TopicId};
 use crate::http::admin::backup::PartitionFiles;
 use crate::store::disk::Disk;
 use crate::store::log::TxnIndexCopies;
@@ -55,7 +54,7 @@ impl<'a> PartitionCopy<'a> {
         for name in whole.collect::<Vec<_>>() {
             self.copy_small(name)?;
         }
-        let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect_btree();
+        let segments: SortedSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
         // Verifying the copy names any other segment that is missing.
         if self.files.end.is_none() && !segments.contains(&active) {
             return Err(format!("{}/{} is not there any more", self.files.dir, file_name(active, FileKind::Log)));
@@ -76,7 +75,7 @@ impl<'a> PartitionCopy<'a> {
         Ok(())
     }
 
-    fn copy_txn_indexes(&mut self, segments: &BTreeSet<i64>) -> Result<(), String> {
+    fn copy_txn_indexes(&mut self, segments: &SortedSet<i64>) -> Result<(), String> {
         let mut indexes =
             TxnIndexCopies::of(Arc::clone(&self.from) as _).map_err(|error| format!("{}: {error}", self.files.dir))?;
         for base in segments {

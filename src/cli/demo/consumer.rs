@@ -1,6 +1,5 @@
 //! A consumer that reads a topic as a member of a group.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -9,6 +8,7 @@ use super::workload::Workload;
 use crate::client::{
     ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
 };
+use crate::engine::SortedMap;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 const OFFSET_OUT_OF_RANGE: i16 = 1;
@@ -20,7 +20,7 @@ pub(super) struct GroupConsumer {
     isolation: Isolation,
     member: Option<Membership>,
     /// The next offset to fetch in each assigned partition.
-    positions: BTreeMap<PartitionName, i64>,
+    positions: SortedMap<PartitionName, i64>,
     session: ReadSessions,
     last_heartbeat: Instant,
 }
@@ -39,7 +39,7 @@ impl GroupConsumer {
             parts: parts.to_vec(),
             isolation,
             member: None,
-            positions: BTreeMap::new(),
+            positions: SortedMap::new(),
             session: ReadSessions::default(),
             last_heartbeat: Instant::now(),
         })

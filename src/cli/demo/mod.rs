@@ -14,7 +14,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
+use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, values};
 use crate::client::{Bootstrap, ClientError};
 use crate::config::HostPort;
@@ -71,13 +72,9 @@ pub enum DemoError {
 /// Runs until the duration has passed, or until SIGTERM or SIGINT.
 pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DemoError::Credentials)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let ended = runtime.block_on(async {
+    run_to_end(pin!(async {
         if flags.verify { verify::run(flags, bootstrap, out).await } else { run_load(flags, bootstrap, out).await }
-    });
-    // Dropping the runtime would wait for a pending DNS lookup.
-    runtime.shutdown_background();
-    ended
+    }))?
 }
 
 async fn run_load(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {

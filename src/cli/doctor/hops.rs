@@ -1,6 +1,5 @@
 //! Checks each step of connecting (DNS, TCP, TLS, SASL, Metadata), for the bootstrap and the advertised addresses.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -12,6 +11,7 @@ use super::report::Report;
 use crate::client::connection::Connection;
 use crate::client::{Bootstrap, ClientError, Security, dial};
 use crate::config::HostPort;
+use crate::engine::{SortedMap, sort_by_key};
 
 /// The timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,7 +46,7 @@ struct Advertiser {
 
 /// Checks each bootstrap address, and then each advertised address.
 pub(super) async fn check(bootstrap: &Bootstrap, report: &mut Report<'_>) {
-    let mut advertised: BTreeMap<(i32, HostPort), Advertiser> = BTreeMap::new();
+    let mut advertised: SortedMap<(i32, HostPort), Advertiser> = SortedMap::new();
     for at in &bootstrap.addresses {
         report.heading(format!("bootstrap {at}"));
         match check_address(at, &bootstrap.security, report).await {
@@ -66,7 +66,7 @@ pub(super) async fn check(bootstrap: &Bootstrap, report: &mut Report<'_>) {
 fn record_nodes(
     at: &HostPort,
     metadata: ClusterMetadata,
-    advertised: &mut BTreeMap<(i32, HostPort), Advertiser>,
+    advertised: &mut SortedMap<(i32, HostPort), Advertiser>,
     report: &mut Report<'_>,
 ) {
     if let Some(other) = advertised.values().find(|other| other.cluster != metadata.cluster) {
@@ -129,7 +129,7 @@ async fn check_address(
     }
     let Some(metadata) = first else {
         // A TLS or SASL error is more useful to report than a refused connection.
-        failure.sort_by_key(|(_, why)| matches!(why, HopError::Refused(_)));
+        sort_by_key(&mut failure, |(_, why)| matches!(why, HopError::Refused(_)));
         return Err(failure.pop().map_or(HopError::Name, |(_, why)| why));
     };
     for (address, why) in failure {

@@ -6,11 +6,13 @@ mod report;
 mod transaction;
 
 use std::io::{self, Write};
+use std::pin::pin;
 use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use tokio::time::{Instant, timeout_at};
 
+use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, values};
 use crate::client::Bootstrap;
 use crate::config::HostPort;
@@ -48,11 +50,8 @@ pub enum DoctorError {
 /// Runs the checks and writes the report. Returns the first problem as the error.
 pub fn run(flags: &Doctor, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DoctorError::Problem)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut report = Report::new(out);
-    runtime.block_on(check(flags, bootstrap, &mut report));
-    // Dropping the runtime would wait for a pending DNS lookup.
-    runtime.shutdown_background();
+    run_to_end(pin!(check(flags, bootstrap, &mut report)))?;
     report.finish()
 }
 

@@ -1,12 +1,12 @@
 //! A trial run that commits one transaction, aborts another, and reads both back.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::report::Report;
 use crate::client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
+use crate::engine::SortedMap;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The broker aborts a transaction that this command leaves open after this time.
@@ -120,7 +120,7 @@ impl Trial {
 async fn read_all(cluster: &mut Cluster, part: &PartitionName, isolation: Isolation) -> Result<Values, ClientError> {
     let end = cluster.offset(part, isolation, OffsetSpec::End).await?;
     let start = cluster.offset(part, isolation, OffsetSpec::Start).await?;
-    let mut from = BTreeMap::from([(part.clone(), start)]);
+    let mut from = SortedMap::from([(part.clone(), start)]);
     let mut values = Values::new();
     while let Some(next) = from.get_mut(part).filter(|next| **next < end) {
         let at = *next;

@@ -5,12 +5,11 @@
 //! 3. Each log is repaired.
 //! 4. The recovery points that have moved are stored, and `repair.unfinished` is removed.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::plan::Plan;
-use crate::engine::CollectBTree;
+use crate::engine::SortedSet;
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, ReplaceError, replace_file};
@@ -35,9 +34,9 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     }
     // A log that an interrupted repair has changed stays listed until a plan for it is complete.
     let waiting = plan.logs.iter().filter(|log| !log.plan.is_complete(plan.losses));
-    let waiting: BTreeSet<&PathBuf> =
-        waiting.map(|log| &log.dir).filter(|dir| plan.interrupted.contains(*dir)).collect_btree();
-    list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect_btree())?;
+    let waiting: SortedSet<&PathBuf> =
+        waiting.map(|log| &log.dir).filter(|dir| plan.interrupted.contains(*dir)).collect();
+    list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect())?;
     let mut rows = Rows::default();
     for log in &plan.logs {
         let (files, backup) = ((disk, log.dir.as_path()), plan.backup.zip(log.backup_dir.as_deref()));
@@ -55,7 +54,7 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     list_unfinished(&**disk, waiting)
 }
 
-fn list_unfinished(disk: &dyn Disk, dirs: BTreeSet<&PathBuf>) -> Result<(), StoreError> {
+fn list_unfinished(disk: &dyn Disk, dirs: SortedSet<&PathBuf>) -> Result<(), StoreError> {
     let path = Path::new(REPAIR_UNFINISHED);
     let lines: String = dirs.iter().map(|dir| format!("{}\n", dir.display())).collect();
     let remove = || {

@@ -1,6 +1,5 @@
 //! Finds the damaged logs of a data directory and plans the repair of each.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use crate::cli::verify::{Checker, StoredPartition};
 use crate::clock::Clock;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::is_nearly;
-use crate::engine::{CollectBTree, Offset, Outcome, PartitionId};
+use crate::engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::journal::needed_lengths;
@@ -24,10 +23,10 @@ pub(super) struct Plan<'a> {
     pub(super) backup: Option<&'a Arc<dyn Disk>>,
     pub(super) losses: Losses,
     /// The segments that are too short for the journal, with the lengths that they need.
-    pub(super) short: BTreeMap<PathBuf, BTreeMap<Offset, u64>>,
+    pub(super) short: SortedMap<PathBuf, SortedMap<Offset, u64>>,
     pub(super) logs: Vec<DamagedLog<'a>>,
     /// The directories that an earlier repair has begun to change.
-    pub(super) interrupted: BTreeSet<PathBuf>,
+    pub(super) interrupted: SortedSet<PathBuf>,
     /// Damage that belongs to no log.
     pub(super) other: Vec<Finding>,
 }
@@ -115,7 +114,7 @@ impl<'a> Plan<'a> {
         found: &InspectedMeta,
         clock: &Clock,
     ) -> Result<Vec<Finding>, StoreError> {
-        let repaired: BTreeSet<PartitionId> = self.complete().map(|log| log.id).collect_btree();
+        let repaired: SortedSet<PartitionId> = self.complete().map(|log| log.id).collect();
         let (checker, mut left) = (Checker::new(view, found)?, Vec::new());
         let mut progress = checker.progress(clock);
         for part in checker.parts.iter().filter(|part| repaired.contains(&part.id)) {
@@ -146,8 +145,8 @@ fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &Partiti
         facts: checker.facts(part, row),
         is_transactional: row.transactional,
         decided: decided.collect(),
-        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect_btree(),
-        chosen: chosen.collect_btree(),
+        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect(),
+        chosen: chosen.collect(),
     }
 }
 
@@ -155,9 +154,9 @@ fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &Partiti
 fn short_segments(
     disk: &dyn Disk,
     found: &InspectedMeta,
-) -> Result<BTreeMap<PathBuf, BTreeMap<Offset, u64>>, StoreError> {
-    let Ok(journal) = &found.journal else { return Ok(BTreeMap::new()) };
-    let (mut needed, mut short) = (needed_lengths(disk, journal, &found.rows)?, BTreeMap::new());
+) -> Result<SortedMap<PathBuf, SortedMap<Offset, u64>>, StoreError> {
+    let Ok(journal) = &found.journal else { return Ok(SortedMap::new()) };
+    let (mut needed, mut short) = (needed_lengths(disk, journal, &found.rows)?, SortedMap::new());
     for topic in &found.rows.topics {
         for (index, lengths) in topic.numbered_parts().filter_map(|(index, id)| Some((index, needed.remove(&id)?))) {
             let dir = stored_dir(disk, topic.name.as_str(), index)?;
@@ -172,10 +171,10 @@ fn short_segments(
     Ok(short)
 }
 
-fn interrupted(disk: &dyn Disk) -> Result<BTreeSet<PathBuf>, StoreError> {
+fn interrupted(disk: &dyn Disk) -> Result<SortedSet<PathBuf>, StoreError> {
     match read_file(disk, Path::new(REPAIR_UNFINISHED), u64::MAX) {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).split('\n').map(PathBuf::from).collect_btree()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).split('\n').map(PathBuf::from).collect()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(SortedSet::new()),
         Err(error) => Err(StoreError::from_read(REPAIR_UNFINISHED, &error)),
     }
 }

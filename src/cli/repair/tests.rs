@@ -1,12 +1,11 @@
 //! Damages the files of a harness, repairs them, and compares what a new start serves with what it would have served.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::*;
 use crate::engine::batch::Header;
 use crate::engine::log::Incarnations;
-use crate::engine::{Outcome, PartitionId, Producer};
+use crate::engine::{Outcome, PartitionId, Producer, SortedMap};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::harness::store::FakeDb;
@@ -163,7 +162,7 @@ impl Data {
         }
     }
 
-    fn files(&self, suffix: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+    fn files(&self, suffix: &str) -> SortedMap<PathBuf, Vec<u8>> {
         let names =
             self.disk.list(Path::new(DIR)).unwrap_or_default().into_iter().filter(|name| name.ends_with(suffix));
         let paths = names.map(|name| Path::new(DIR).join(name));

@@ -1,6 +1,5 @@
 //! Checks the logs of a data directory against `meta.db` and the journal, for every command that needs to.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use super::transactions::Transactions;
 use crate::clock::Clock;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::{CollectBTree, PartitionId};
+use crate::engine::{PartitionId, SortedMap, SortedSet};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::journal::{self, ReplayedLog, StoredJournal};
@@ -41,8 +40,8 @@ impl<'a> Checker<'a> {
     pub(crate) fn new(disk: &Arc<dyn Disk>, found: &'a InspectedMeta) -> Result<Self, StoreError> {
         let mut replayed =
             journal::apply_all(disk, found.journal.as_ref().unwrap_or(&StoredJournal::default()), &found.rows)?;
-        let rows: BTreeMap<PartitionId, &PartitionRow> =
-            found.rows.parts.iter().map(|(part, row)| (*part, row)).collect_btree();
+        let rows: SortedMap<PartitionId, &PartitionRow> =
+            found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
         let parts = (found.rows.topics.iter())
             .flat_map(|topic| topic.numbered_parts().map(move |(index, id)| (topic, id, index)))
             .map(|(topic, id, index)| {
@@ -111,7 +110,7 @@ impl<'a> Checker<'a> {
     /// Reports the directories that hold records but belong to no partition.
     pub(crate) fn unknown_dirs(&self) -> Result<Vec<Finding>, StoreError> {
         let (disk, starts) = (&*self.disk, &self.found.boot.starts);
-        let known: BTreeSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect_btree();
+        let known: SortedSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect();
         let unknown =
             dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));
         let classify = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, starts) {

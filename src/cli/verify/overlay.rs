@@ -1,12 +1,12 @@
 //! A data directory whose changes stay in memory, so that the broker's own journal replay can run on it.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::engine::{SortedMap, sort_by};
 use crate::store::disk::{Disk, File};
 use crate::store::log::Finding;
 
@@ -16,12 +16,12 @@ pub(crate) struct Overlay {
     changes: Changes,
 }
 
-type Changes = Arc<Mutex<BTreeMap<PathBuf, Change>>>;
+type Changes = Arc<Mutex<SortedMap<PathBuf, Change>>>;
 
 #[derive(Default)]
 struct Change {
     /// The writes that differed from the file, by position. Those of a replay do not overlap.
-    writes: BTreeMap<u64, Vec<u8>>,
+    writes: SortedMap<u64, Vec<u8>>,
     cut_at: Option<u64>,
     /// The file has been extended with zeros to this size.
     grown_to: u64,
@@ -131,7 +131,7 @@ impl Disk for Overlay {
         let within = changes.range(path.to_path_buf()..).take_while(|(changed, _)| changed.starts_with(path));
         let created = within.filter(|(changed, change)| change.name == Name::Created && changed.parent() == Some(path));
         names.extend(created.filter_map(|(created, _)| Some(created.file_name()?.to_string_lossy().into_owned())));
-        names.sort();
+        sort_by(&mut names, Ord::cmp);
         Ok(names)
     }
 

@@ -1,28 +1,27 @@
 //! Checks that the logs and the coordinator's rows agree on which transactions are open.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::engine::partition::OpenTransaction;
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{Txn, TxnState};
-use crate::engine::{CollectBTree, Offset, Outcome, PartitionId, TransactionalId};
+use crate::engine::{Offset, Outcome, PartitionId, SortedMap, TransactionalId};
 use crate::store::log::Finding;
 use crate::store::meta::InspectedMeta;
 
 /// The coordinator's rows, indexed for this check.
 pub(super) struct Transactions<'a> {
-    by_producer: BTreeMap<i64, (&'a TransactionalId, &'a Txn)>,
+    by_producer: SortedMap<i64, (&'a TransactionalId, &'a Txn)>,
     pending: Vec<&'a PendingMarkers>,
     /// The log ends that commit decisions recorded.
-    reached: BTreeMap<PartitionId, Offset>,
+    reached: SortedMap<PartitionId, Offset>,
     /// Whether a crash may have lost a row that was written but not yet durable.
     may_lack_rows: bool,
 }
 
 impl<'a> Transactions<'a> {
     pub(super) fn new(found: &'a InspectedMeta) -> Self {
-        let mut reached: BTreeMap<PartitionId, Offset> = BTreeMap::new();
+        let mut reached: SortedMap<PartitionId, Offset> = SortedMap::new();
         let pending: Vec<&PendingMarkers> = found.rows.pending_markers.iter().map(|(_, pending)| pending).collect();
         for (part, state) in
             pending.iter().filter(|pending| pending.outcome == Outcome::Commit).flat_map(|pending| &pending.parts)
@@ -33,7 +32,7 @@ impl<'a> Transactions<'a> {
             }
         }
         Self {
-            by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect_btree(),
+            by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect(),
             pending,
             reached,
             may_lack_rows: !found.boot.clean && found.refused.is_none() && found.journal.is_ok(),

@@ -4,10 +4,10 @@
 //! many ACLs there are for other resources or other principals.
 
 use core::net::IpAddr;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Access, Acl, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
+use crate::engine::SortedSet;
 
 /// The principal of an ACL that applies to everyone.
 const EVERYONE: &str = "User:*";
@@ -16,7 +16,7 @@ const EVERYONE: &str = "User:*";
 #[derive(Debug, Clone, Default)]
 pub struct Policy {
     /// The principals that ACLs do not apply to.
-    pub super_users: BTreeSet<Principal>,
+    pub super_users: SortedSet<Principal>,
     /// Whether a resource is open to all if no ACL matches it, for any principal or operation.
     pub allow_everyone_if_no_acl_found: bool,
 }

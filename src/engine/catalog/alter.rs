@@ -1,12 +1,10 @@
 //! Alters a topic's configs, either key by key or by replacing them all.
 
-use std::collections::BTreeSet;
-
 use crate::engine::catalog::describe::ConfigType;
 use crate::engine::catalog::keys::list_items;
 use crate::engine::catalog::settings::{check_length, excerpt, invalid, known};
 use crate::engine::catalog::{BrokerLevels, CatalogError, TopicSettings};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -50,7 +48,7 @@ impl TopicSettings {
     /// A duplicate key is INVALID_REQUEST. An unknown key, a list operation on a non-list, or an invalid result is
     /// INVALID_CONFIG.
     pub fn altered(&self, changes: &[Alteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         for change in changes {
             if !named.insert(change.key.as_str()) {
                 let message = format!("The config {} is named twice.", excerpt(&change.key));
@@ -68,7 +66,7 @@ impl TopicSettings {
                     next.set(key, &list.join(","))?
                 }
                 AlterOp::Subtract(items) => {
-                    let gone: BTreeSet<_> = short_list(key, items)?.into_iter().collect_btree();
+                    let gone: SortedSet<_> = short_list(key, items)?.into_iter().collect();
                     let mut list = next.list(key, levels)?;
                     list.retain(|item| !gone.contains(item));
                     next.set(key, &list.join(","))?
@@ -82,7 +80,7 @@ impl TopicSettings {
     /// Builds the configs of an AlterConfigs request, which replace all earlier overrides. A null value or a
     /// duplicate key is INVALID_REQUEST. Other errors are those of [`Self::of`].
     pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         for (key, value) in given {
             if value.is_none() {
                 let message = format!("The config {} has no value.", excerpt(key));
@@ -113,7 +111,7 @@ fn short_list(key: &str, items: &str) -> Result<Vec<String>, CatalogError> {
 
 /// Appends the items that the list does not have yet.
 fn appended(mut list: Vec<String>, items: &[String]) -> Vec<String> {
-    let mut present: BTreeSet<String> = list.iter().cloned().collect_btree();
+    let mut present: SortedSet<String> = list.iter().cloned().collect();
     for item in items {
         if present.insert(item.clone()) {
             list.push(item.clone());

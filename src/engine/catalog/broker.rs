@@ -1,8 +1,8 @@
 //! The broker configs: defaults for topics, and the other values that DescribeConfigs reports.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
+use crate::engine::SortedMap;
 use crate::engine::catalog::describe::{ConfigSource, ConfigType};
 use crate::engine::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
 use crate::engine::catalog::names::Case;
@@ -32,16 +32,16 @@ pub enum Replication {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BrokerLevels {
     /// Set at run time for this broker.
-    pub dynamic: BTreeMap<String, String>,
+    pub dynamic: SortedMap<String, String>,
     /// Set at run time for all brokers.
-    pub dynamic_default: BTreeMap<String, String>,
+    pub dynamic_default: SortedMap<String, String>,
     /// The static configuration, including values resolved at startup such as `listeners`.
-    pub configured: BTreeMap<String, String>,
+    pub configured: SortedMap<String, String>,
 }
 
 impl BrokerLevels {
     /// Returns the levels in order of priority.
-    pub(super) fn highest_first(&self) -> [(ConfigSource, &BTreeMap<String, String>); 3] {
+    pub(super) fn highest_first(&self) -> [(ConfigSource, &SortedMap<String, String>); 3] {
         [
             (ConfigSource::DynamicBroker, &self.dynamic),
             (ConfigSource::DynamicDefaultBroker, &self.dynamic_default),

@@ -1,13 +1,12 @@
 //! Validates AlterConfigs and IncrementalAlterConfigs.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::engine::Refusal;
 use crate::engine::catalog::create::no_such_topic;
 use crate::engine::catalog::describe::{ResourceKind, check_own_id};
 use crate::engine::catalog::settings::{excerpt, invalid};
 use crate::engine::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -42,7 +41,7 @@ type Changed = Option<(Arc<Topic>, TopicSettings)>;
 impl Catalog {
     /// Validates a request and returns one result per resource, in request order.
     pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, CatalogError>> {
-        let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
+        let mut counts: SortedMap<(i8, &str), usize> = SortedMap::new();
         for resource in resources {
             let count = counts.entry((resource.kind, &resource.name)).or_default();
             *count = count.saturating_add(1);
@@ -107,7 +106,7 @@ impl Change {
     /// Decodes the operations. Each AlterConfigs entry becomes a SET.
     pub(in crate::engine) fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
         let mut requested = Vec::new();
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         for (key, code, value) in self.entries() {
             if !named.insert(key) {
                 return Err(refused(format!("The config {} is named twice.", excerpt(key))));

@@ -1,12 +1,11 @@
 //! Validates topic creation, by CreateTopics (M-220) or automatically by Metadata (M-210).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::engine::Refusal;
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::{Case, Catalog, CatalogError, Defaults, Replication, Topic, TopicSettings, names};
 use crate::engine::log::segments::JOURNAL_TOPIC;
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -178,8 +177,8 @@ impl Catalog {
 /// The names that a request has been granted so far, in the forms in which they can collide.
 #[derive(Default)]
 struct TakenNames {
-    flattened: BTreeSet<String>,
-    lowered: BTreeSet<String>,
+    flattened: SortedSet<String>,
+    lowered: SortedSet<String>,
 }
 
 impl TakenNames {
@@ -217,7 +216,7 @@ pub(super) fn plan_each<S, T>(
     requested_partitions: i64,
     mut plan: impl FnMut(&S) -> Result<T, CatalogError>,
 ) -> Vec<(String, Result<T, CatalogError>)> {
-    let mut is_repeated: BTreeMap<&str, bool> = BTreeMap::new();
+    let mut is_repeated: SortedMap<&str, bool> = SortedMap::new();
     for spec in specs {
         is_repeated.entry(name(spec)).and_modify(|is_repeated| *is_repeated = true).or_default();
     }
@@ -291,7 +290,7 @@ fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Cat
     if !matches!(spec.partitions, None | Some(-1)) {
         return Err(not_both("the number of partitions"));
     }
-    let mut numbers = BTreeSet::new();
+    let mut numbers = SortedSet::new();
     for (number, brokers) in &spec.assignments {
         if !numbers.insert(*number) {
             return Err(bad_assignment(format!("Partition {number} is assigned twice.")));

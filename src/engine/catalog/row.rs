@@ -1,10 +1,8 @@
 //! Encodes topics and their configs for `meta.db`. The first byte is the format version. Numbers are big-endian.
 
-use std::collections::BTreeMap;
-
 use crate::engine::catalog::{Topic, TopicSettings};
 use crate::engine::fields::{Reader, Writer};
-use crate::engine::{PartitionId, TopicId, TopicName};
+use crate::engine::{PartitionId, SortedMap, TopicId, TopicName};
 
 const VERSION: u8 = 1;
 
@@ -57,7 +55,7 @@ impl TopicSettings {
     /// Fails like [`Topic::decode`]. A key or value that is no longer valid is kept but has no effect.
     pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
         let mut reader = Reader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
-        let mut given = BTreeMap::new();
+        let mut given = SortedMap::new();
         for _ in 0..reader.count().ok_or(damaged("count of settings"))? {
             let key = reader.text().ok_or(damaged("key of a setting"))?;
             given.insert(key.to_owned(), reader.text().ok_or(damaged("value of a setting"))?.to_owned());

@@ -1,15 +1,14 @@
 //! A topic's config overrides and the effective values for its logs.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use crate::engine::batch::check::TimestampType;
 
-use crate::engine::Refusal;
 use crate::engine::batch::recompress::CompressionType;
 use crate::engine::catalog::describe::ConfigSource;
 use crate::engine::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
 use crate::engine::catalog::{BrokerLevels, CatalogError};
+use crate::engine::{Refusal, SortedMap};
 
 #[cfg(test)]
 mod tests;
@@ -22,7 +21,7 @@ const MAX_VALUE_CHARS: usize = 32_767;
 /// `alter.rs` changes them, `row.rs` encodes them, and `describe.rs` reports them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TopicSettings {
-    given: BTreeMap<String, String>,
+    given: SortedMap<String, String>,
 }
 
 /// A topic's `cleanup.policy`.
@@ -104,7 +103,7 @@ impl TopicSettings {
     }
 
     /// Wraps stored overrides without validation. Those that are no longer valid have no effect.
-    pub(super) fn stored(given: BTreeMap<String, String>) -> Self {
+    pub(super) fn stored(given: SortedMap<String, String>) -> Self {
         Self { given }
     }
 

@@ -1,7 +1,6 @@
 //! One subscription, which is a config resource of the type CLIENT_METRICS.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use regex_lite::{Regex, RegexBuilder};
@@ -10,7 +9,7 @@ use super::{ClientInstance, DEFAULT_INTERVAL_MS};
 use crate::engine::catalog::{
     AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
 };
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 const INTERVAL: &str = "interval.ms";
 const MATCH: &str = "match";
@@ -44,9 +43,9 @@ const SELECTORS: [Selector; 6] = [
 /// A valid subscription.
 #[derive(Debug, Default)]
 pub struct Subscription {
-    configs: BTreeMap<String, String>,
+    configs: SortedMap<String, String>,
     /// The patterns of `match` by selector. Of two patterns for one selector the later counts, as in Kafka.
-    patterns: BTreeMap<&'static str, Regex>,
+    patterns: SortedMap<&'static str, Regex>,
 }
 
 impl PartialEq for Subscription {
@@ -59,8 +58,8 @@ impl Eq for Subscription {}
 
 impl Subscription {
     /// Validates a complete set of configs.
-    pub fn of(configs: BTreeMap<String, String>) -> Result<Self, CatalogError> {
-        let mut patterns = BTreeMap::new();
+    pub fn of(configs: SortedMap<String, String>) -> Result<Self, CatalogError> {
+        let mut patterns = SortedMap::new();
         for (key, value) in &configs {
             check_length(key, value)?;
             match key.as_str() {
@@ -89,12 +88,12 @@ impl Subscription {
                 }
                 AlterOp::Append(more) => {
                     check_length(&key, &more)?;
-                    let mut seen = BTreeSet::new();
+                    let mut seen = SortedSet::new();
                     joined(items(&before).chain(items(&more)).filter(|item| seen.insert(*item)))
                 }
                 AlterOp::Subtract(gone) => {
                     check_length(&key, &gone)?;
-                    let gone: BTreeSet<_> = items(&gone).collect_btree();
+                    let gone: SortedSet<_> = items(&gone).collect();
                     joined(items(&before).filter(|item| !gone.contains(item)))
                 }
             };
@@ -104,7 +103,7 @@ impl Subscription {
     }
 
     /// Returns the configs that are set, as they were written.
-    pub const fn configs(&self) -> &BTreeMap<String, String> {
+    pub const fn configs(&self) -> &SortedMap<String, String> {
         &self.configs
     }
 

@@ -6,10 +6,9 @@
 mod config;
 mod reports;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::engine::CollectBTree;
+use crate::engine::{SortedMap, SortedSet};
 
 pub use config::Subscription;
 pub use reports::{Report, Reports};
@@ -44,13 +43,13 @@ pub struct Requested {
     /// A checksum of the rest. It needs no state, so it stays valid across a restart.
     pub subscription_id: i32,
     /// Prefixes of metric names. The client pushes nothing if there are none.
-    pub metrics: BTreeSet<String>,
+    pub metrics: SortedSet<String>,
     pub interval_ms: i32,
 }
 
 /// A snapshot of all subscriptions by name. Every subscription in it has at least one config.
 #[derive(Debug, Clone, Default)]
-pub struct Subscriptions(BTreeMap<String, Arc<Subscription>>);
+pub struct Subscriptions(SortedMap<String, Arc<Subscription>>);
 
 impl Subscriptions {
     pub fn names(&self) -> impl ExactSizeIterator<Item = &str> {
@@ -67,17 +66,17 @@ impl Subscriptions {
     }
 
     pub fn requested(&self, client: &ClientInstance) -> Requested {
-        let (mut metrics, mut interval_ms) = (BTreeSet::new(), DEFAULT_INTERVAL_MS);
+        let (mut metrics, mut interval_ms) = (SortedSet::new(), DEFAULT_INTERVAL_MS);
         for subscription in self.0.values().filter(|subscription| subscription.matches(client)) {
             metrics.extend(subscription.metrics());
             interval_ms = interval_ms.min(subscription.interval_ms());
         }
         if metrics.contains(ALL_METRICS) {
-            metrics = BTreeSet::from([ALL_METRICS]);
+            metrics = SortedSet::from([ALL_METRICS]);
         }
         let subscription_id =
             crc32c::crc32c(format!("{} {interval_ms} {metrics:?}", client.id).as_bytes()).cast_signed();
-        Requested { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect_btree(), interval_ms }
+        Requested { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect(), interval_ms }
     }
 
     pub(super) fn set(&mut self, name: String, subscription: Arc<Subscription>) {

@@ -1,11 +1,10 @@
 //! The last push of each client, bounded in number, bytes and age.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{ClientInstance, Requested};
 use crate::engine::access::Principal;
-use crate::engine::{Now, Refusal};
+use crate::engine::{Now, Refusal, SortedMap};
 
 pub(super) const MAX_CLIENTS: usize = 1_000;
 /// The limit on the payloads of all reports together.
@@ -40,7 +39,7 @@ impl Report {
 
 /// The reports by client instance id. At a limit the oldest make room, and their clients return with their next push.
 #[derive(Debug, Default)]
-pub struct Reports(BTreeMap<String, Arc<Report>>);
+pub struct Reports(SortedMap<String, Arc<Report>>);
 
 impl Reports {
     /// Checks a push against the client's previous one.

@@ -71,7 +71,7 @@ fn a_client_gets_the_union_of_its_subscriptions() {
         let keys = [("metrics", SET, metrics), ("interval.ms", SET, interval_ms), ("match", SET, selectors)];
         alter(&mut state, name, &keys).unwrap();
     }
-    let mut ids = BTreeSet::new();
+    let mut ids = SortedSet::new();
     for (client_id, software, metrics, interval_ms) in [
         ("app", "java", "a b c", 1_000),
         ("app", "go", "a b", 2_000),
@@ -121,7 +121,7 @@ fn pushes_are_checked_against_the_previous_one() {
     ] {
         let mut reports = Reports::default();
         reports.insert(Report { is_terminating: was_terminating, ..report(7, 0, 0) });
-        let requested = Requested { subscription_id, metrics: BTreeSet::new(), interval_ms: 30_000 };
+        let requested = Requested { subscription_id, metrics: SortedSet::new(), interval_ms: 30_000 };
         assert_eq!(
             reports.admit(("7", &Principal::user(user)), &requested, is_terminating, at(now_ms)),
             expected,
@@ -136,7 +136,7 @@ fn reports_are_bounded_in_number_bytes_and_age() {
         let mut reports = Reports::default();
         (0..fitting + 2).for_each(|id| reports.insert(report(id, bytes, id.try_into().unwrap())));
         reports.insert(report(5, bytes, 5_000));
-        let ids: BTreeSet<usize> =
+        let ids: SortedSet<usize> =
             reports.current(at(5_000)).iter().map(|kept| kept.client.id.parse().unwrap()).collect();
         assert_eq!(ids, (2..fitting + 2).collect(), "the oldest make room, and a client replaces its own");
         assert_eq!([95_000, 95_001].map(|now_ms| reports.current(at(now_ms)).len()), [1, 0]);

@@ -3,13 +3,11 @@
 //! A record is gone only when its segment is swapped, which a backup can delay for any time. A tombstone or a marker
 //! therefore gets its delete horizon from a later pass than the one that removes the records before it (T-552).
 
-use std::collections::BTreeMap;
-
 use super::{KeyMap, Superseded};
 use crate::engine::batch::recompress::Recompressed;
 use crate::engine::batch::thin::{Survivors, each_record, header_only, thin};
 use crate::engine::batch::{Header, RecordsError};
-use crate::engine::{Epoch, Offset};
+use crate::engine::{Epoch, Offset, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 
 /// A rewritten batch may be this much larger than twice the original, whose producer may have compressed it better.
@@ -35,7 +33,7 @@ pub struct SieveRules {
     pub clean_end: Offset,
     /// The last stable offset. The record before it stays, because readers take it as the sign that they are done (T-556).
     pub stable: Offset,
-    pub producers: BTreeMap<i64, LastWrite>,
+    pub producers: SortedMap<i64, LastWrite>,
     pub now_ms: i64,
     pub delete_retention_ms: i64,
     /// How soon a pass must follow that can give the delete horizons which this one cannot.
@@ -74,7 +72,7 @@ pub enum SieveError {
 #[derive(Debug, Clone, Default)]
 pub struct Sieve {
     /// The producers with a batch that no marker has followed yet, and whether any such batch stays.
-    unended: BTreeMap<i64, bool>,
+    unended: SortedMap<i64, bool>,
     /// The earliest time at which a later pass has a delete horizon to give, or something to remove.
     pub horizon_ms: Option<i64>,
     /// Whether an expired tombstone stays because it is the last record.

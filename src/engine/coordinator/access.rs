@@ -1,13 +1,12 @@
 //! Changes of ACLs and credentials, and the rows that store them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
-use crate::engine::Refusal;
 use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
+use crate::engine::{Refusal, SortedSet};
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL.
 const EXTRA_COMPARISONS: usize = 5_000_000;
@@ -64,7 +63,7 @@ impl CoordinatorState {
     /// # Errors
     /// Those of A-372, except that each mechanism may be changed once. `PolicyViolation` at the limit.
     pub fn alter_user(&mut self, changes: &[&CredentialChange], fresh_secret: SaltSecret) -> Result<(), AccessError> {
-        let mut mechanisms = BTreeSet::new();
+        let mut mechanisms = SortedSet::new();
         if !changes.iter().all(|change| mechanisms.insert(change.mechanism)) {
             return Err((Refusal::DuplicateResource, "The same credential is changed more than once.".to_owned()));
         }

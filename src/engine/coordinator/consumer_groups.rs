@@ -1,7 +1,5 @@
 //! Groups of the consumer protocol (KIP-848): runs the steps of `engine::group::consumer`, and keeps their rows.
 
-use std::collections::BTreeMap;
-
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
@@ -10,7 +8,7 @@ use crate::engine::group::consumer::{
     StepContext,
 };
 use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
-use crate::engine::{GroupId, MemberClaim, Now, Refusal};
+use crate::engine::{GroupId, MemberClaim, Now, Refusal, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 
 impl CoordinatorState {
@@ -137,7 +135,7 @@ impl CoordinatorState {
         config: &GroupConfig,
         now: Now,
     ) {
-        let mut unused: BTreeMap<GroupId, Vec<MemberRow>> = BTreeMap::new();
+        let mut unused: SortedMap<GroupId, Vec<MemberRow>> = SortedMap::new();
         for (id, member) in members {
             unused.entry(id).or_default().push(member);
         }

@@ -1,14 +1,12 @@
 //! Group membership. Each request looks up its group, runs the step from `engine::group`, and applies the result.
 
-use std::collections::BTreeSet;
-
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
 use crate::engine::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
 };
-use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, TopicName};
+use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, SortedSet, TopicName};
 
 /// The message for a heartbeat that a limit has refused.
 pub(super) const GROUPS_ARE_FULL: &str = "The broker has reached groups.max_groups or memory.state_bytes.";
@@ -23,7 +21,7 @@ pub struct GroupEffects {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupTopics {
     /// The topics that the members subscribe to. It is empty if their metadata cannot be parsed.
-    pub topics: BTreeSet<TopicName>,
+    pub topics: SortedSet<TopicName>,
     pub has_members: bool,
     pub assigned: AssignmentMode,
 }
@@ -42,7 +40,7 @@ impl GroupTopics {
     pub(super) fn of(group: &AnyGroup) -> Self {
         let topics = match group.subscription() {
             Subscription::Topics(topics) => topics,
-            Subscription::Unknown => BTreeSet::new(),
+            Subscription::Unknown => SortedSet::new(),
         };
         let reads_all = group.protocol_type() == CONSUMER || group.share().is_some();
         let assigned = if reads_all { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };

@@ -25,7 +25,6 @@ mod subscriptions;
 pub mod topics;
 pub mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::engine::access::Access;
@@ -35,7 +34,7 @@ use crate::engine::group::{AnyGroup, GroupOverrides};
 use crate::engine::layered::{Layered, RowChange};
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
-use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
@@ -88,7 +87,7 @@ pub struct CoordinatorState {
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
     /// The keys of the committed `offsets` and `windows`, by partition.
-    by_part: BTreeSet<(PartitionId, GroupId)>,
+    by_part: SortedSet<(PartitionId, GroupId)>,
     masks: Layered<OffsetKey, OffsetMask>,
     pub(crate) groups: Layered<GroupId, AnyGroup>,
     group_configs: Layered<GroupId, Arc<GroupOverrides>>,
@@ -115,8 +114,8 @@ pub struct CoordinatorState {
     reached_limit: Option<(ReachedLimit, String)>,
     next_order: u64,
     rows: Rows,
-    deadlines: BTreeSet<(i64, Timer)>,
-    deadline_of: BTreeMap<Timer, i64>,
+    deadlines: SortedSet<(i64, Timer)>,
+    deadline_of: SortedMap<Timer, i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

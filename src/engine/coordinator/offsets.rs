@@ -3,8 +3,6 @@
 //! A commit decision stores its offsets at once, but consumers see the old ones until the markers are written.
 //! Otherwise a consumer could resume from a position whose output is not visible yet.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::CoordinatorState;
 use super::expiry::{Sweep, VISITS_PER_TURN};
 use super::groups::GroupTopics;
@@ -12,7 +10,7 @@ use super::rows::{RowKey, RowValue};
 use crate::engine::group::share::Window;
 use crate::engine::group::{AnyGroup, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
-use crate::engine::{CollectBTree, GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
+use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
 pub type OffsetKey = (GroupId, PartitionId);
 
@@ -68,9 +66,9 @@ pub struct GroupProgress {
     pub keeps_rebalancing: bool,
     pub reads: GroupTopics,
     /// Its committed offsets, as consumers see them.
-    pub offsets: BTreeMap<PartitionId, VisibleOffset>,
+    pub offsets: SortedMap<PartitionId, VisibleOffset>,
     /// The open transactions that have staged newer offsets.
-    pub pending: BTreeMap<PartitionId, TransactionalId>,
+    pub pending: SortedMap<PartitionId, TransactionalId>,
 }
 
 /// An operator's request to replace one committed offset.
@@ -215,7 +213,7 @@ impl CoordinatorState {
 
     /// Skips groups that do not exist.
     pub fn group_progress(&self, ids: &[GroupId], now: Now) -> Vec<GroupProgress> {
-        let mut pending: BTreeMap<&GroupId, BTreeMap<PartitionId, TransactionalId>> = BTreeMap::new();
+        let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, TransactionalId>> = SortedMap::new();
         for (txn, _, open) in self.open_transactions() {
             for (group, part) in open.staged.keys().filter(|(group, _)| ids.contains(group)) {
                 pending.entry(group).or_default().insert(*part, txn.clone());
@@ -236,7 +234,7 @@ impl CoordinatorState {
                 offsets: offsets
                     .chain(self.windows_of(id).map(|(part, window)| (part, start_of(window))))
                     .filter(|(part, _)| self.has_part(*part))
-                    .collect_btree(),
+                    .collect(),
                 pending: pending.remove(id).unwrap_or_default(),
             })
         };
@@ -333,7 +331,7 @@ impl CoordinatorState {
 
     /// Deletes offsets, including values that are staged (T-824) or decided but not visible yet.
     pub fn remove_offsets(&mut self, keys: Vec<OffsetKey>) {
-        let mut pending = BTreeSet::new();
+        let mut pending = SortedSet::new();
         for key in keys {
             if let Some(mask) = self.masks.get(&key).cloned() {
                 let deleted_at = Some(self.next_order());

@@ -1,11 +1,9 @@
 //! Changes of quotas, and the rows that store them.
 
-use std::collections::BTreeMap;
-
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
-use crate::engine::Refusal;
 use crate::engine::quota::{Entity, MAX_ENTITIES, QuotaChange, QuotaError, Rates};
+use crate::engine::{Refusal, SortedMap};
 
 /// The result of one entry: the entity and its new rates, or `None` if nothing changed.
 type AlteredQuota = Result<Option<(Entity, Rates)>, QuotaError>;
@@ -14,7 +12,7 @@ impl CoordinatorState {
     /// Applies or only validates the entries of AlterClientQuotas, each on its own.
     pub fn alter_quotas(&mut self, changes: &[QuotaChange], validate_only: bool) -> Vec<AlteredQuota> {
         let entities: Vec<_> = changes.iter().map(QuotaChange::entity).collect();
-        let mut is_repeated = BTreeMap::new();
+        let mut is_repeated = SortedMap::new();
         for entity in entities.iter().flatten().flatten() {
             is_repeated.entry(entity.clone()).and_modify(|is_repeated| *is_repeated = true).or_insert(false);
         }

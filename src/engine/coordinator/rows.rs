@@ -1,6 +1,5 @@
 //! The rows of `meta.db` that a turn changes. The last change of a key wins.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::clients::LastClient;
@@ -12,7 +11,7 @@ use crate::engine::group::share::WindowRow;
 use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
-use crate::engine::{GroupId, MemberId, Offset, PartitionId, TopicId, TransactionalId};
+use crate::engine::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TransactionalId};
 
 /// Counters for ids that are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -106,8 +105,8 @@ pub enum RowValue {
 /// The changes of one turn.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Rows {
-    unstaged: BTreeSet<TransactionalId>,
-    changes: BTreeMap<RowKey, Option<RowValue>>,
+    unstaged: SortedSet<TransactionalId>,
+    changes: SortedMap<RowKey, Option<RowValue>>,
 }
 
 impl Rows {

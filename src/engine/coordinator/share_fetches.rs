@@ -4,7 +4,6 @@
 //! that it found. It may send only the records that [`CoordinatorState::acquire`] has locked for it.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
@@ -15,7 +14,7 @@ use crate::engine::group::share::{
     Window,
 };
 use crate::engine::group::{GroupConfig, GroupSettings};
-use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo};
+use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedSet};
 use crate::known_bugs::{Bug, is_in};
 
 /// Kafka's default of `group.share.max.share.sessions`.
@@ -97,7 +96,7 @@ impl CoordinatorState {
         if request.epoch != SessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
             return Ok(session);
         }
-        let mut parts: BTreeSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect_btree();
+        let mut parts: SortedSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect();
         for part in &request.forgotten {
             parts.remove(part);
         }

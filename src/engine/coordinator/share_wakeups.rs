@@ -3,23 +3,22 @@
 //! A parked request is woken when its session's view differs from the one that it has seen. No step has to wake anyone:
 //! each commit notes what it has changed of the things that a view is made of.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::share_fetches::ShareTurn;
 use crate::engine::group::GroupConfig;
 use crate::engine::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
-use crate::engine::{GroupId, PartitionId, ReplyTo};
+use crate::engine::{GroupId, PartitionId, ReplyTo, SortedSet};
 use crate::known_bugs::{Bug, is_in};
 
 /// Where views may have changed since the last look.
 #[derive(Debug, Default)]
 pub(super) struct Wakeups {
     /// Without a partition, it may be any of the group's.
-    changed: BTreeSet<(GroupId, Option<PartitionId>)>,
+    changed: SortedSet<(GroupId, Option<PartitionId>)>,
     /// The groups with a request that may be waiting for ranges to become free.
-    cramped: BTreeSet<GroupId>,
+    cramped: SortedSet<GroupId>,
 }
 
 impl CoordinatorState {

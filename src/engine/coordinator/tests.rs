@@ -12,8 +12,6 @@ mod reset;
 mod shares;
 mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;
 use super::transactions::InitOutcome;
@@ -25,7 +23,7 @@ use crate::engine::txn::end::MarkerState;
 use crate::engine::txn::end::Resolution;
 use crate::engine::txn::init::InitRequest;
 use crate::engine::txn::{Addition, ConsumerOffset, TxnClaim};
-use crate::engine::{MemberClaim, Now, Offset, Outcome, Producer, TopicId};
+use crate::engine::{MemberClaim, Now, Offset, Outcome, Producer, SortedMap, SortedSet, TopicId};
 
 const P: PartitionId = PartitionId(0);
 const Q: PartitionId = PartitionId(1);
@@ -132,7 +130,7 @@ impl Bench {
     }
 
     fn decide(&mut self, id: &str, number: u64, outcome: Outcome) -> Option<u64> {
-        self.decide_with(id, number, outcome, EndCause::Client, &BTreeMap::from([(P, Some(10)), (Q, Some(10))]))
+        self.decide_with(id, number, outcome, EndCause::Client, &SortedMap::from([(P, Some(10)), (Q, Some(10))]))
     }
 
     fn decide_with(
@@ -141,7 +139,7 @@ impl Bench {
         number: u64,
         outcome: Outcome,
         cause: EndCause,
-        sealed: &BTreeMap<PartitionId, Option<Offset>>,
+        sealed: &SortedMap<PartitionId, Option<Offset>>,
     ) -> Option<u64> {
         let decision_id = self
             .coordinator
@@ -176,7 +174,7 @@ impl Bench {
 fn dump(coordinator: &CoordinatorState) -> String {
     let txns: Vec<_> = coordinator.txns.iter().collect();
     let decisions: Vec<_> = coordinator.pending_decisions().collect();
-    let offsets: BTreeSet<_> = coordinator.offset_keys(|_| true).into_iter().collect();
+    let offsets: SortedSet<_> = coordinator.offset_keys(|_| true).into_iter().collect();
     let seen: Vec<_> = offsets
         .iter()
         .map(|key| (key, coordinator.visible_offset(key, true), coordinator.visible_offset(key, false)))

@@ -1,6 +1,5 @@
 //! Creates, grows, reconfigures and deletes topics, and keeps the rows of their partitions.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::CoordinatorState;
@@ -9,7 +8,7 @@ use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
 use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
 use crate::engine::log::incarnations::epoch_by_clock;
-use crate::engine::{CollectBTree, GroupId, Now, PartitionId, Refusal, TopicId, TopicName};
+use crate::engine::{GroupId, Now, PartitionId, Refusal, SortedSet, TopicId, TopicName};
 
 impl CoordinatorState {
     /// Creates a topic that the catalog has validated. Its partitions get new ids.
@@ -61,7 +60,7 @@ impl CoordinatorState {
     /// Committed offsets and windows beyond what fits in a turn are left to a sweep. Nobody sees them meanwhile, because
     /// a partition's id is never used again.
     pub fn delete_topics(&mut self, topics: &[Arc<Topic>]) {
-        let gone: BTreeSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect_btree();
+        let gone: SortedSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
         let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
         let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
         let mut indexed = gone.iter().flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)));

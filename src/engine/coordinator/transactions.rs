@@ -7,7 +7,6 @@
 //!
 //! The rules for a single id are in [`crate::engine::txn`]. This module applies them and updates rows and offsets.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::expiry::{Sweep, VISITS_PER_TURN};
@@ -23,7 +22,7 @@ use crate::engine::txn::end::{
 use crate::engine::txn::init::{InitRequest, InitStep, init};
 use crate::engine::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
 use crate::engine::{
-    CollectBTree, GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId,
+    GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
 
 /// The result of [`CoordinatorState::add_to_txn`], from which the partitions' grants are built.
@@ -242,11 +241,11 @@ impl CoordinatorState {
     }
 
     /// Removes these staged offsets from every open transaction (T-824).
-    pub(super) fn unstage_keys(&mut self, keys: &BTreeSet<OffsetKey>) {
+    pub(super) fn unstage_keys(&mut self, keys: &SortedSet<OffsetKey>) {
         let staging = self.open_transactions().filter(|(_, _, open)| open.staged.keys().any(|key| keys.contains(key)));
         for (id, mut txn) in staging.map(|(id, txn, _)| (id.clone(), txn.clone())).collect::<Vec<_>>() {
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
-            for (key, _) in Arc::make_mut(&mut ongoing.staged).extract_if(.., |key, _| keys.contains(key)) {
+            for (key, _) in Arc::make_mut(&mut ongoing.staged).take_where(|key, _| keys.contains(key)) {
                 self.drop_pending(&key);
                 self.rows.put(RowKey::Pending(id.clone(), key.0, key.1), None);
             }
@@ -309,7 +308,7 @@ impl CoordinatorState {
         id: &TransactionalId,
         number: u64,
         resolution: Resolution,
-        sealed: &BTreeMap<PartitionId, Option<Offset>>,
+        sealed: &SortedMap<PartitionId, Option<Offset>>,
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
         let outcome = resolution.outcome;
@@ -329,12 +328,12 @@ impl CoordinatorState {
         }
         self.put_txn(id, ended.next);
         let due = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
-        let parts: BTreeMap<PartitionId, PendingMarker> = (ended.was.parts.iter())
+        let parts: SortedMap<PartitionId, PendingMarker> = (ended.was.parts.iter())
             .filter_map(|part| {
                 let end = sealed.get(part).copied().flatten()?;
                 Some((*part, PendingMarker { sealed_end: end, state: due }))
             })
-            .collect_btree();
+            .collect();
         if parts.is_empty() {
             for (key, committed) in &offsets {
                 self.publish_offset(key, committed);

@@ -3,10 +3,8 @@
 //! A response omits a partition only if it has no records and all of its offsets are unchanged. A partition that has an
 //! error or was recreated is always included (F-712, F-713).
 
-use std::collections::BTreeMap;
-
 use super::{FetchPosition, ReadBounds};
-use crate::engine::{PartitionId, Refusal, TopicKey};
+use crate::engine::{PartitionId, Refusal, SortedMap, TopicKey};
 
 /// One partition of a Fetch request. If its topic is given by name, it outlives the recreation of that topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,8 +34,8 @@ pub enum FetchOutcome {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SessionPartitions {
     /// The partitions, keyed by the order in which they are read.
-    by_order: BTreeMap<u64, CachedPartition>,
-    by_key: BTreeMap<(TopicKey, i32), u64>,
+    by_order: SortedMap<u64, CachedPartition>,
+    by_key: SortedMap<(TopicKey, i32), u64>,
     next_order: u64,
     bytes: usize,
 }

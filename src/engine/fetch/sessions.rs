@@ -3,11 +3,9 @@
 //! A request leases its session and releases it with the response. Evicting a session is always safe, because its
 //! client then gets an error and sends a full request.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::session::SessionPartitions;
-use crate::engine::Refusal;
 use crate::engine::access::Principal;
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionLimits {
@@ -44,7 +42,7 @@ pub struct SessionLease {
 #[derive(Debug, Default)]
 pub struct FetchSessionCache {
     limits: SessionLimits,
-    sessions: BTreeMap<i32, CachedSession>,
+    sessions: SortedMap<i32, CachedSession>,
     /// The memory of all sessions.
     bytes: usize,
     /// The number of the latest lease.
@@ -172,7 +170,7 @@ impl FetchSessionCache {
             return false;
         }
         // Nothing is evicted until it is certain that enough can be freed.
-        let mut victims = BTreeSet::new();
+        let mut victims = SortedSet::new();
         let (mut count, mut used_bytes) = (self.sessions.len(), self.bytes);
         while count.saturating_add(slots) > max_slots || used_bytes.saturating_add(bytes) > max_bytes {
             let Some((id, frees)) = self.eviction_candidate(partitions, now_ms, &victims) else { return false };
@@ -194,7 +192,7 @@ impl FetchSessionCache {
     /// Returns the id and the bytes of the next session to evict (F-711). The first choice is the least recently used
     /// one, if it has been idle for `eviction_ms`. The second is the smallest one that is older than `eviction_ms` and
     /// has fewer than `partitions`.
-    fn eviction_candidate(&self, partitions: usize, now_ms: i64, victims: &BTreeSet<i32>) -> Option<(i32, usize)> {
+    fn eviction_candidate(&self, partitions: usize, now_ms: i64, victims: &SortedSet<i32>) -> Option<(i32, usize)> {
         let is_past = |at_ms: i64| now_ms.saturating_sub(at_ms) > self.limits.eviction_ms;
         let remaining = || self.sessions.iter().filter(|(id, _)| !victims.contains(id));
         let idle = remaining().min_by_key(|(_, cached)| cached.used_ms).filter(|(_, cached)| is_past(cached.used_ms));

@@ -1,15 +1,13 @@
 //! A group's rules for offsets: which client may commit them, and when they expire or may be deleted.
 
-use std::collections::BTreeSet;
-
 use super::{CONSUMER, Group, GroupStep, State};
 use crate::engine::fields::Reader;
-use crate::engine::{MemberClaim, Now, Refusal, TopicName};
+use crate::engine::{MemberClaim, Now, Refusal, SortedSet, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subscription {
     /// The subscribed topics. An empty group has none.
-    Topics(BTreeSet<TopicName>),
+    Topics(SortedSet<TopicName>),
     /// The group has members, but their metadata is not a consumer subscription.
     Unknown,
 }
@@ -94,13 +92,13 @@ impl Group {
     /// Returns the topics that the members subscribe to (G-467). While no protocol is chosen, all of them count.
     pub fn subscription(&self) -> Subscription {
         if self.is_empty() {
-            return Subscription::Topics(BTreeSet::new());
+            return Subscription::Topics(SortedSet::new());
         }
         if !self.is_consumer() {
             return Subscription::Unknown;
         }
         let chosen = self.elected().map(|elected| &*elected.protocol);
-        let mut topics = BTreeSet::new();
+        let mut topics = SortedSet::new();
         for (name, metadata) in self.roster.iter().flat_map(|m| &m.protocols) {
             if chosen.is_some_and(|chosen| chosen != name) {
                 continue;

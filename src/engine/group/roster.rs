@@ -1,12 +1,11 @@
 //! A group's members, and which of them holds which instance id.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::engine::shared_map::SharedMap;
-use crate::engine::{CollectBTree, InstanceId, MemberId, TopicName};
+use crate::engine::{InstanceId, MemberId, SortedMap, SortedSet, TopicName};
 
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,8 +42,8 @@ impl Member {
             .next_power_of_two()
     }
 
-    fn protocol_names(&self) -> BTreeSet<&str> {
-        self.protocols.iter().map(|(name, _)| name.as_str()).collect_btree()
+    fn protocol_names(&self) -> SortedSet<&str> {
+        self.protocols.iter().map(|(name, _)| name.as_str()).collect()
     }
 }
 
@@ -56,11 +55,11 @@ pub(super) fn member_bytes(texts: &[&str], protocols: &[(String, Bytes)]) -> usi
 }
 
 /// Estimates the memory of the topic names in a subscription.
-pub(super) fn names_bytes(names: &BTreeSet<TopicName>) -> usize {
+pub(super) fn names_bytes(names: &SortedSet<TopicName>) -> usize {
     names.iter().map(|name| name.as_str().len().saturating_add(64)).fold(0, usize::saturating_add).saturating_mul(2)
 }
 
-pub(super) type Members = BTreeMap<MemberId, Arc<Member>>;
+pub(super) type Members = SortedMap<MemberId, Arc<Member>>;
 
 /// A set of members that a step can change without copying it.
 pub(super) type MemberSet = SharedMap<MemberId, ()>;
@@ -89,7 +88,7 @@ impl Roster {
     }
 
     pub(super) fn shared(&self) -> Arc<Members> {
-        Arc::new(self.iter().map(|member| (member.id.clone(), Arc::clone(member))).collect_btree())
+        Arc::new(self.iter().map(|member| (member.id.clone(), Arc::clone(member))).collect())
     }
 
     pub(super) fn len(&self) -> usize {
@@ -159,7 +158,7 @@ impl Roster {
 
     /// Sets all assignments. A member that is not listed gets an empty one, and unknown ids are ignored (G-444).
     pub(super) fn assign(&mut self, assignments: &[(MemberId, Bytes)]) {
-        let given: BTreeMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect_btree();
+        let given: SortedMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect();
         for member in self.members.clone().values() {
             let assignment = given.get(&member.id).map(|bytes| (*bytes).clone()).unwrap_or_default();
             if member.assignment != assignment {
@@ -191,7 +190,7 @@ impl Roster {
     /// Chooses the protocol. Each member votes for its first choice among the common ones, and the leader's preference
     /// breaks a tie (G-432).
     pub(super) fn elect(&self, leader: &MemberId) -> Arc<str> {
-        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut votes: SortedMap<&str, usize> = SortedMap::new();
         for member in self.iter() {
             if let Some((name, _)) = member.protocols.iter().find(|(name, _)| self.is_common(name)) {
                 let count = votes.entry(name).or_default();

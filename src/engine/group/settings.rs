@@ -1,15 +1,14 @@
 //! The configs of one group, which is a config resource of the type GROUP.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::GroupConfig;
-use crate::engine::Refusal;
 use crate::engine::catalog::{
     AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
 };
 use crate::engine::fetch::Isolation;
+use crate::engine::{Refusal, SortedMap};
 
 /// The values in effect for a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +38,7 @@ pub enum OffsetReset {
 
 /// The configs that are set for a group, as they were written. All of them are valid.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupOverrides(BTreeMap<String, String>);
+pub struct GroupOverrides(SortedMap<String, String>);
 
 struct Key {
     name: &'static str,
@@ -118,11 +117,11 @@ impl GroupSettings {
 
 impl GroupOverrides {
     /// Takes stored configs. One that this release does not accept is kept, and has no effect.
-    pub fn from_stored(configs: BTreeMap<String, String>) -> Self {
+    pub fn from_stored(configs: SortedMap<String, String>) -> Self {
         Self(configs)
     }
 
-    pub fn configs(&self) -> &BTreeMap<String, String> {
+    pub fn configs(&self) -> &SortedMap<String, String> {
         &self.0
     }
 

@@ -1,11 +1,10 @@
 //! Derives transaction boundaries and record counts from batch headers alone.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::engine::batch::Header;
 use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Outcome, Producer};
+use crate::engine::{Offset, Outcome, Producer, SortedMap};
 
 /// A stored batch without its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +68,7 @@ impl TxnExtent {
 pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
     let from_zero = heads.first().is_some_and(|first| first.header.base_offset == 0);
     let mut all: Vec<TxnExtent> = Vec::new();
-    let mut newest: BTreeMap<i64, usize> = BTreeMap::new();
+    let mut newest: SortedMap<i64, usize> = SortedMap::new();
     for head in heads.iter().filter(|head| head.header.is_transactional()) {
         let header = &head.header;
         let Some(producer) = header.producer() else { continue };
@@ -110,7 +109,7 @@ pub struct RecordCount {
     pub aborted: i64,
     /// Commit and abort markers.
     pub markers: i64,
-    open: BTreeMap<i64, i64>,
+    open: SortedMap<i64, i64>,
 }
 
 impl RecordCount {

@@ -4,12 +4,10 @@
 //! 2. `seal` stops further batches, so that the coordinator decides on a fixed set of records.
 //! 3. `apply_marker` appends the commit or abort marker and removes the grant. The last stable offset can then advance.
 
-use std::collections::BTreeMap;
-
 use super::Partition;
 use super::open::Aborted;
 use super::producers::{ProducerEntry, TxnProtocol};
-use crate::engine::{Epoch, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
+use crate::engine::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
 /// AddPartitionsToTxn (T-381 to T-383).
@@ -39,7 +37,7 @@ pub(super) enum GrantState {
 
 /// One grant for each producer id.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Grants(BTreeMap<i64, GrantEntry>);
+pub(super) struct Grants(SortedMap<i64, GrantEntry>);
 
 impl Grants {
     pub(super) fn get(&self, producer_id: i64) -> Option<&GrantEntry> {

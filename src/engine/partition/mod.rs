@@ -18,15 +18,13 @@ pub use producers::{RETAINED_BATCHES, TxnProtocol};
 pub use retries::PendingRetries;
 pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};
 
-use std::collections::BTreeMap;
-
 use markers::Grants;
 use open::OpenTxns;
 use producers::{ProducerEntry, Producers};
 
 use crate::engine::batch::{Header, marker};
 use crate::engine::compaction::LastWrite;
-use crate::engine::{CollectBTree, Epoch, Now, Offset};
+use crate::engine::{Epoch, Now, Offset, SortedMap};
 
 /// One partition's state, without its records. The methods are grouped by job:
 ///
@@ -132,11 +130,11 @@ impl Partition {
     }
 
     /// Returns the batch or marker that compaction must keep for each producer (T-555).
-    pub fn last_writes(&self) -> BTreeMap<i64, LastWrite> {
+    pub fn last_writes(&self) -> SortedMap<i64, LastWrite> {
         let last = |entry: &ProducerEntry| {
             entry.recent.newest().map_or(LastWrite::Marker(entry.epoch), |batch| LastWrite::Batch(batch.last_offset))
         };
-        self.producers.iter().map(|(id, entry)| (*id, last(entry))).collect_btree()
+        self.producers.iter().map(|(id, entry)| (*id, last(entry))).collect()
     }
 
     /// Removes producers that have been idle for `expiration_ms` and have no open transaction (T-362).

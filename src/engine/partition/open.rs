@@ -1,8 +1,6 @@
 //! The transactions that are open on a partition, in the order in which they hold back the last stable offset.
 
-use std::collections::BTreeMap;
-
-use crate::engine::{Offset, Producer};
+use crate::engine::{Offset, Producer, SortedMap};
 
 /// A transaction that has records in this partition and no marker yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +25,7 @@ pub struct Aborted {
 
 /// The open transactions by first offset, which is unique.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct OpenTxns(BTreeMap<Offset, TxnStart>);
+pub(super) struct OpenTxns(SortedMap<Offset, TxnStart>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct TxnStart {

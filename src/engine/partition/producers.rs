@@ -1,9 +1,7 @@
 //! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
-use std::collections::BTreeMap;
-
 use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now, Offset};
+use crate::engine::{Epoch, Now, Offset, SortedMap};
 
 /// The number of batches per producer that are kept to detect duplicates (T-350).
 pub const RETAINED_BATCHES: usize = 5;
@@ -104,4 +102,4 @@ impl ProducerEntry {
     }
 }
 
-pub(super) type Producers = BTreeMap<i64, ProducerEntry>;
+pub(super) type Producers = SortedMap<i64, ProducerEntry>;

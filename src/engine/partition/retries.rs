@@ -8,11 +8,10 @@
 //! which lets a client continue after it gives up on the first batch.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 use super::RETAINED_BATCHES;
 use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now};
+use crate::engine::{Epoch, Now, SortedMap};
 
 const MAX_PRODUCERS: usize = 1000;
 
@@ -26,7 +25,7 @@ const MAX_HELD_BACK: usize = RETAINED_BATCHES.saturating_sub(1);
 
 /// The earliest refused batch of each producer id.
 #[derive(Debug, Clone, Default)]
-pub struct PendingRetries(BTreeMap<i64, RefusedBatch>);
+pub struct PendingRetries(SortedMap<i64, RefusedBatch>);
 
 #[derive(Debug, Clone, Copy)]
 struct RefusedBatch {

@@ -1,9 +1,7 @@
 //! Validates the entries of AlterClientQuotas and the filter of DescribeClientQuotas.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Direction, Entity, Name, Rates};
-use crate::engine::{CollectBTree, Refusal};
+use crate::engine::{Refusal, SortedMap, SortedSet};
 
 pub(super) const USER: &str = "user";
 pub(super) const CLIENT_ID: &str = "client-id";
@@ -32,8 +30,8 @@ pub struct QuotaChange {
 impl QuotaChange {
     /// Returns whom the entry is for, or `None` for an address, which never has a quota.
     pub(in crate::engine) fn entity(&self) -> Result<Option<Entity>, QuotaError> {
-        let parts: BTreeMap<&str, Option<&str>> =
-            self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect_btree();
+        let parts: SortedMap<&str, Option<&str>> =
+            self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect();
         let is_address = parts.keys().eq([&IP]);
         let is_client = !parts.is_empty() && parts.keys().all(|kind| [USER, CLIENT_ID].contains(kind));
         if parts.len() < self.entity.len() || !(is_address || is_client) {
@@ -52,7 +50,7 @@ impl QuotaChange {
 
     /// Applies all operations or none. Removing a quota that is not set succeeds, whatever its key.
     pub(in crate::engine) fn applied_to(&self, mut rates: Rates, is_address: bool) -> Result<Rates, QuotaError> {
-        let mut keys = BTreeSet::new();
+        let mut keys = SortedSet::new();
         for (key, value) in &self.operations {
             if !keys.insert(key) {
                 return Err(invalid(format!("The quota {key:.64} is named twice.")));
@@ -104,7 +102,7 @@ enum Wanted<'a> {
 /// A valid filter of DescribeClientQuotas.
 #[derive(Debug)]
 pub struct EntityFilter<'a> {
-    by_type: BTreeMap<&'a str, Wanted<'a>>,
+    by_type: SortedMap<&'a str, Wanted<'a>>,
     /// Whether an entity must have no part besides those that the filter names.
     is_strict: bool,
 }
@@ -115,7 +113,7 @@ impl<'a> EntityFilter<'a> {
         components: impl IntoIterator<Item = (&'a str, i8, Option<&'a str>)>,
         is_strict: bool,
     ) -> Result<Self, QuotaError> {
-        let mut by_type = BTreeMap::new();
+        let mut by_type = SortedMap::new();
         for (kind, match_type, name) in components {
             if ![USER, CLIENT_ID, IP].contains(&kind) {
                 let refusal = if kind.is_empty() { Refusal::InvalidRequest } else { Refusal::UnsupportedVersion };

@@ -1,6 +1,6 @@
 //! Measures what clients send and receive against their quotas, and computes throttle times.
 
-use std::collections::{BTreeMap, BTreeSet};
+use crate::engine::{SortedMap, SortedSet};
 
 /// A client that was idle may use this much of its quota at once. Kafka's eleven windows of a second allow the same.
 const BURST_NS: i128 = 10 * NS_PER_SECOND;
@@ -24,8 +24,8 @@ struct Account {
 /// is lost until more than [`MAX_ACCOUNTS`] are active, and then those that are furthest over their quota stay.
 #[derive(Debug, Default)]
 pub struct Usage {
-    accounts: BTreeMap<u64, Account>,
-    by_settled: BTreeSet<(i128, u64)>,
+    accounts: SortedMap<u64, Account>,
+    by_settled: SortedSet<(i128, u64)>,
 }
 
 impl Usage {

@@ -11,12 +11,10 @@
 //! The decision is stored in one commit with its [`PendingMarkers`]. That row drives the remaining work, both before
 //! and after a crash, and repeating the work is harmless.
 
-use std::collections::BTreeMap;
-
 use super::{LAST_EPOCH, Ongoing, Txn, TxnState};
 use crate::engine::coordinator::offsets::{OffsetKey, StoredOffset};
 use crate::engine::partition::{MarkerRequest, TxnProtocol};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Why a transaction ends. The variant names appear in log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,7 +150,7 @@ pub struct PendingMarkers {
     /// The producer id and epoch that the markers carry.
     pub marker: Producer,
     pub outcome: Outcome,
-    pub parts: BTreeMap<PartitionId, PendingMarker>,
+    pub parts: SortedMap<PartitionId, PendingMarker>,
     /// The offsets of a commit. They are stored with the decision and become visible once the markers are written.
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
     /// The time of the decision, or of startup if the row was recovered.

@@ -13,10 +13,11 @@
 pub mod end;
 pub mod init;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::engine::{Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::{
+    Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
+};
 
 /// The highest epoch that a client is given. The next bump allocates a new producer id (T-127).
 pub const LAST_EPOCH: Epoch = 32766;
@@ -56,11 +57,11 @@ pub struct Ongoing {
     /// Identifies the transaction among those of all ids. The epoch cannot, because classic transactions share it.
     pub number: u64,
     /// The added partitions. Each gets a marker, even if it has no records (T-405).
-    pub parts: Arc<BTreeSet<PartitionId>>,
+    pub parts: Arc<SortedSet<PartitionId>>,
     /// The groups that AddOffsetsToTxn has added.
-    pub groups: Arc<BTreeSet<GroupId>>,
+    pub groups: Arc<SortedSet<GroupId>>,
     /// The offsets to commit. They are invisible until the markers are written (T-247).
-    pub staged: Arc<BTreeMap<(GroupId, PartitionId), StagedOffset>>,
+    pub staged: Arc<SortedMap<(GroupId, PartitionId), StagedOffset>>,
     /// When the first partition or group was added.
     pub started_wall_ms: i64,
     /// The start of the timeout. For a recovered transaction, this is the time of startup.
@@ -94,7 +95,7 @@ pub struct TxnClaim<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addition {
     /// AddPartitionsToTxn.
-    Parts(BTreeSet<PartitionId>),
+    Parts(SortedSet<PartitionId>),
     /// AddOffsetsToTxn.
     Group(GroupId),
 }

@@ -135,7 +135,7 @@ fn epochs_that_an_application_sees() {
                     id = Some(next);
                 }
                 Begin => {
-                    let addition = Addition::Parts(BTreeSet::from([PartitionId(1)]));
+                    let addition = Addition::Parts(SortedSet::from([PartitionId(1)]));
                     id = id.unwrap().add(holder.unwrap(), &addition, 9, now(0)).unwrap();
                 }
                 Commit => {

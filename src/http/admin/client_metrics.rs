@@ -1,6 +1,5 @@
 //! `/v1/client-metrics` shows the last push of each client.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hyper::StatusCode;
@@ -10,7 +9,7 @@ use super::State;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use crate::engine::access::Operation;
 use crate::engine::client_metrics::Report;
-use crate::engine::{Refusal, sort_by};
+use crate::engine::{Refusal, SortedMap, sort_by};
 use crate::http::ApiError;
 use crate::http::v1::Page;
 use crate::wire::otlp::{self, SampleKind};
@@ -76,7 +75,7 @@ pub struct DataPoint {
     pub name: String,
     /// `gauge`, `sum` or `delta`.
     pub kind: String,
-    pub labels: BTreeMap<String, String>,
+    pub labels: SortedMap<String, String>,
     /// `null` if the value is not a finite number.
     pub value: Option<f64>,
 }

@@ -1,10 +1,9 @@
 //! The gauges that are computed from the broker's state at each scrape.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Ops;
-use crate::engine::{CollectBTree, Offset, PartitionId, TopicName};
+use crate::engine::{Offset, PartitionId, SortedMap, TopicName};
 use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
 use crate::runtime::messages::CoordinatorGauges;
 use crate::runtime::partition::published::{Availability, Published};
@@ -15,7 +14,7 @@ const LATE_GRACE_MS: i64 = 300_000;
 /// The totals from one pass over all partitions.
 #[derive(Default)]
 struct PartitionTotals {
-    lags: BTreeMap<TopicName, StableLag>,
+    lags: SortedMap<TopicName, StableLag>,
     held: HeldBack,
     sizes: LogSizes,
 }
@@ -64,7 +63,7 @@ impl Ops {
         // The lock is taken before the first view, so that concurrent scrapes compare their views in order.
         let mut before = self.last_high_watermarks.lock();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let (mut totals, mut views) = (PartitionTotals::default(), BTreeMap::new());
+        let (mut totals, mut views) = (PartitionTotals::default(), SortedMap::new());
         for topic in catalog.iter() {
             totals.lags.insert(topic.name.clone(), StableLag::default());
         }
@@ -101,7 +100,7 @@ impl Ops {
 
     /// Checks that no last stable offset exceeds its high watermark, and that no high watermark fell since the last
     /// scrape.
-    fn check_invariants(&self, before: &mut BTreeMap<PartitionId, Offset>, ends: &BTreeMap<PartitionId, Published>) {
+    fn check_invariants(&self, before: &mut SortedMap<PartitionId, Offset>, ends: &SortedMap<PartitionId, Published>) {
         for (part, view) in ends {
             if view.last_stable > view.high_watermark {
                 self.violated(Invariant::StableAboveWatermark, *part, view);
@@ -110,7 +109,7 @@ impl Ops {
                 self.violated(Invariant::WatermarkMovedBack, *part, view);
             }
         }
-        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect_btree();
+        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect();
     }
 
     fn violated(&self, invariant: Invariant, part: PartitionId, view: &Published) {

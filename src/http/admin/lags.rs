@@ -1,6 +1,5 @@
 //! Computes consumer group lag, also for partitions that have not been loaded since startup.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use tokio::task::JoinSet;
 use super::Ops;
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
-use crate::engine::{CollectBTree, GroupId, Offset, PartitionId, TopicName};
+use crate::engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
 use crate::metrics::{GroupGauges, GroupLag};
 use crate::runtime::log_ends::LogEnds;
 
@@ -26,7 +25,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 struct GroupOffsets {
     /// The topics whose partitions all count, because the group assigns them to its members.
-    topics: BTreeSet<TopicName>,
+    topics: SortedSet<TopicName>,
     offsets: Vec<(PartitionId, Offset)>,
     is_active: bool,
     assigned: AssignmentMode,
@@ -35,13 +34,13 @@ struct GroupOffsets {
 /// The cached offsets of unloaded partitions, and the queue of partitions that must be opened to find theirs.
 pub(super) struct EndsCache {
     /// These offsets cannot change until the partition is loaded.
-    unloaded: Mutex<BTreeMap<PartitionId, LogEnds>>,
-    queued: watch::Sender<BTreeSet<PartitionId>>,
+    unloaded: Mutex<SortedMap<PartitionId, LogEnds>>,
+    queued: watch::Sender<SortedSet<PartitionId>>,
 }
 
 impl Default for EndsCache {
     fn default() -> Self {
-        Self { unloaded: Mutex::default(), queued: watch::Sender::new(BTreeSet::new()) }
+        Self { unloaded: Mutex::default(), queued: watch::Sender::new(SortedSet::new()) }
     }
 }
 
@@ -73,10 +72,10 @@ impl Ops {
     pub(super) async fn set_lag_gauges(&self) -> bool {
         let Some(groups) = self.group_offsets().await else { return false };
         let catalog = self.broker.catalog();
-        let topics: BTreeSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect_btree();
+        let topics: SortedSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
         let committed = groups.values().flat_map(|group| &group.offsets).map(|(part, _)| part);
-        let parts: BTreeSet<PartitionId> = shared.chain(committed).copied().collect_btree();
+        let parts: SortedSet<PartitionId> = shared.chain(committed).copied().collect();
         let ends = self.ends_of(parts.into_iter().collect()).await;
         if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
             tracing::warn!(%error, "cannot export group lag");
@@ -84,9 +83,9 @@ impl Ops {
         true
     }
 
-    async fn group_offsets(&self) -> Option<BTreeMap<GroupId, GroupOffsets>> {
+    async fn group_offsets(&self) -> Option<SortedMap<GroupId, GroupOffsets>> {
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let mut groups: BTreeMap<GroupId, GroupOffsets> = BTreeMap::new();
+        let mut groups: SortedMap<GroupId, GroupOffsets> = SortedMap::new();
         for (id, reads) in self.broker.group_topics().await.ok()? {
             let GroupTopics { topics, has_members: is_active, assigned } = reads;
             let group = GroupOffsets { topics, offsets: Vec::new(), is_active, assigned };
@@ -109,9 +108,9 @@ impl Ops {
 
     /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
     /// the background.
-    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
+    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
         let mut ends = self.known_ends(&parts);
-        let unknown = |ends: &BTreeMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
+        let unknown = |ends: &SortedMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
             parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
         };
         let unloaded = unknown(&ends);
@@ -119,13 +118,13 @@ impl Ops {
             return ends;
         }
         let found = self.broker.closed_ends(unloaded).await;
-        self.ends_cache.unloaded.lock().extend(&found);
+        self.ends_cache.unloaded.lock().extend(found.iter().map(|(part, ends)| (*part, *ends)));
         ends.extend(found);
         let unknown = unknown(&ends);
         if !unknown.is_empty() {
             self.open_soon(unknown.iter().copied());
             let mut queued = self.ends_cache.queued.subscribe();
-            drop(tokio::time::timeout(OPEN_TIMEOUT, queued.wait_for(BTreeSet::is_empty)).await);
+            drop(tokio::time::timeout(OPEN_TIMEOUT, queued.wait_for(SortedSet::is_empty)).await);
             ends.extend(self.known_ends(&unknown));
         }
         ends
@@ -137,7 +136,7 @@ impl Ops {
     }
 
     /// Returns the published offsets of loaded partitions, and the cached offsets of the others.
-    fn known_ends(&self, parts: &[PartitionId]) -> BTreeMap<PartitionId, LogEnds> {
+    fn known_ends(&self, parts: &[PartitionId]) -> SortedMap<PartitionId, LogEnds> {
         let (partitions, mut unloaded) = (&self.broker.router().partitions, self.ends_cache.unloaded.lock());
         let known = |part: &PartitionId| {
             let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared.published()));
@@ -146,7 +145,7 @@ impl Ops {
             }
             Some((*part, served.or_else(|| unloaded.get(part).copied())?))
         };
-        parts.iter().filter_map(known).collect_btree()
+        parts.iter().filter_map(known).collect()
     }
 }
 
@@ -155,10 +154,10 @@ impl Ops {
 /// `None` if any end offset is unknown, because a partial sum would be too small.
 fn lags(
     catalog: &Catalog,
-    ends: &BTreeMap<PartitionId, LogEnds>,
-    groups: &BTreeMap<GroupId, GroupOffsets>,
+    ends: &SortedMap<PartitionId, LogEnds>,
+    groups: &SortedMap<GroupId, GroupOffsets>,
 ) -> Vec<(GroupId, GroupGauges)> {
-    let mut topics: BTreeMap<&TopicName, Option<GroupLag>> = BTreeMap::new();
+    let mut topics: SortedMap<&TopicName, Option<GroupLag>> = SortedMap::new();
     for name in groups.values().flat_map(|group| &group.topics) {
         // Each topic is summed once, because many groups may read many partitions.
         topics.entry(name).or_insert_with(|| {
@@ -217,7 +216,7 @@ mod tests {
     #[test]
     fn a_group_is_behind_in_all_partitions_that_it_reads() {
         let ends = |log_start, last_stable, high_watermark| LogEnds { log_start, last_stable, high_watermark };
-        let known = BTreeMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
+        let known = SortedMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
         let all = (80 + 50, 90 + 50);
         for (what, topics, offsets, expected) in [
             ("has read all", ["a"].as_slice(), [(1, 100), (2, 50)].as_slice(), Some((0, 0))),
@@ -232,7 +231,7 @@ mod tests {
             ("chose one partition", &[], &[(1, 50)], Some((40, 50))),
             ("chose one whose end is not known", &[], &[(1, 100), (3, 0)], None),
         ] {
-            let groups = BTreeMap::from([(GroupId::from("g"), group(topics, offsets))]);
+            let groups = SortedMap::from([(GroupId::from("g"), group(topics, offsets))]);
             let lag = lags(&catalog(), &known, &groups)[0].1.lag;
             assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_high_watermark)), expected, "{what}");
         }

@@ -1,6 +1,5 @@
 //! The running broker as operators see it, on the admin port and in the console.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -10,7 +9,7 @@ use super::lags::EndsCache;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use crate::config::{Config, ListenerName};
 use crate::engine::access::Operation;
-use crate::engine::{Offset, PartitionId};
+use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::http::v1::ListenerView;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
@@ -36,7 +35,7 @@ pub(crate) struct Ops {
     pub(super) traces: Option<Arc<Traces>>,
     pub(crate) started_wall_ms: i64,
     /// The high watermarks at the last scrape.
-    pub(super) last_high_watermarks: Mutex<BTreeMap<PartitionId, Offset>>,
+    pub(super) last_high_watermarks: Mutex<SortedMap<PartitionId, Offset>>,
     pub(super) ends_cache: EndsCache,
     /// The transactions that the console displays, or `None` if it is off.
     pub(crate) history: Option<Arc<History>>,

@@ -1,6 +1,5 @@
 //! Lists, aborts and fences transactions for operators.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Ops;
@@ -10,7 +9,7 @@ use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::clients::LastClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::{CollectBTree, Now, PartitionId, Producer, Refusal, TransactionalId, sort_by_key};
+use crate::engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId, sort_by_key};
 use crate::http::response::json;
 use crate::http::v1::{
     Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
@@ -120,11 +119,11 @@ impl Ops {
         sort_by_key(&mut held, |(part, view)| (since(view), *part));
         let total = held.len();
         held.truncate(MAX_BLOCKED_LISTED);
-        let producers: BTreeSet<i64> =
-            held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect_btree();
+        let producers: SortedSet<i64> =
+            held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect();
         let owners = self.broker.describe_owners(producers.into_iter().collect()).await.ok()?;
-        let owners: BTreeMap<i64, TxnDescription> =
-            owners.into_iter().map(|described| (described.producer.id, described)).collect_btree();
+        let owners: SortedMap<i64, TxnDescription> =
+            owners.into_iter().map(|described| (described.producer.id, described)).collect();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let items = held.into_iter().filter_map(|(part, view)| {
             let location = named(&catalog, part)?;

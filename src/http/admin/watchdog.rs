@@ -3,7 +3,6 @@
 //! A partition is logged when its `read_committed` consumers have been blocked for a while, usually by a dead client,
 //! and again when the transaction is late, that is, open for longer than any timeout allows (KIP-664).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use tokio::sync::watch;
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
 use crate::engine::access::Permissions;
-use crate::engine::{CollectBTree, Offset, PartitionId};
+use crate::engine::{Offset, PartitionId, SortedSet};
 use crate::http::v1::BlockedPartition;
 
 /// How long consumers may be blocked before a warning is logged.
@@ -27,7 +26,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Checks periodically until `stop` becomes true.
 pub(crate) async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
-    let (mut late, mut held) = (BTreeSet::new(), BTreeSet::new());
+    let (mut late, mut held) = (SortedSet::new(), SortedSet::new());
     loop {
         tokio::select! {
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
@@ -41,9 +40,9 @@ pub(crate) async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Rece
 
 impl Ops {
     /// Logs the partitions that have become late since the last check, and returns their number.
-    fn log_late(&self, logged: &mut BTreeSet<PartitionId>) -> usize {
+    fn log_late(&self, logged: &mut SortedSet<PartitionId>) -> usize {
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let mut late = BTreeSet::new();
+        let mut late = SortedSet::new();
         let mut count = 0_usize;
         for (part, slot) in self.broker.router().partitions.all() {
             let view = slot.shared.published();
@@ -69,13 +68,13 @@ impl Ops {
     }
 
     /// Logs the partitions that have passed `BLOCKED_WARNING_MS` since the last check, and returns their number.
-    async fn log_blocked(&self, logged: &mut BTreeSet<Hold>) -> usize {
+    async fn log_blocked(&self, logged: &mut SortedSet<Hold>) -> usize {
         let now = self.broker.clock().now();
         let views =
             self.broker.router().partitions.all().into_iter().map(|(part, slot)| (part, slot.shared.published()));
         let long = views.filter(|(_, view)| holds_back(view) && held_ms(view, now.wall_ms) >= BLOCKED_WARNING_MS);
-        let held: BTreeSet<Hold> = long.map(|(part, view)| (part, view.last_stable)).collect_btree();
-        let fresh: BTreeSet<Hold> = held.difference(logged).copied().collect_btree();
+        let held: SortedSet<Hold> = long.map(|(part, view)| (part, view.last_stable)).collect();
+        let fresh: SortedSet<Hold> = held.difference(logged).copied().collect();
         *logged = held;
         if fresh.is_empty() {
             return 0;
@@ -181,8 +180,8 @@ mod tests {
         // A lower maximum timeout makes the transaction late before the broker aborts it.
         config.transactions.max_timeout_ms = 1_000;
         let ops = Ops::new(Arc::clone(&running.broker), Arc::new(config), Vec::new(), None, None);
-        let mut logged = BTreeSet::new();
-        let mut held = BTreeSet::new();
+        let mut logged = SortedSet::new();
+        let mut held = SortedSet::new();
         clock.advance(29_000);
         assert_eq!((ops.log_late(&mut logged), ops.log_blocked(&mut held).await), (0, 0));
         clock.advance(1_000);

@@ -1,6 +1,5 @@
 //! Users and rules. A rule stands for the ACLs that differ only in their operation.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
@@ -11,11 +10,11 @@ use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
 use super::{ApiError, ApiResult, Console};
 use crate::auth::scram::{DEFAULT_ITERATIONS, credential};
 use crate::config::DeclaredAcl;
-use crate::engine::Refusal;
 use crate::engine::access::{
     AccessError, Acl, AclFilter, CredentialChange, Operation, PatternType, Permission, Principal, ResourceType,
     ScramMechanism,
 };
+use crate::engine::{Refusal, SortedMap};
 use crate::http::caller::{Caller, resource_words};
 
 const MAX_PASSWORD_BYTES: usize = 1_024;
@@ -84,7 +83,7 @@ impl Console {
         if !config.is_secured() {
             return self.reply(json!({ "users": null, "rules": null }));
         }
-        let (mut rules, mut counts) = (BTreeMap::<_, Vec<&str>>::new(), BTreeMap::<&str, usize>::new());
+        let (mut rules, mut counts) = (SortedMap::<_, Vec<&str>>::new(), SortedMap::<&str, usize>::new());
         for acl in
             access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|split| split.1.starts_with(prefix)))
         {

@@ -1,6 +1,5 @@
 //! Counts the records in partitions on demand, from batch headers. Counts are cached, so each header is read once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::Console;
 use crate::engine::catalog::Topic;
 use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartitionId, Refusal};
+use crate::engine::{PartitionId, Refusal, SortedMap};
 use crate::runtime::broker::Readable;
 
 const HEADS: usize = 1_024;
@@ -23,7 +22,7 @@ const SLICES: usize = 8;
 
 pub(super) struct Counts {
     /// Each count is kept with the layout of its log, because compaction makes it void.
-    parts: Mutex<BTreeMap<PartitionId, (u64, RecordCount)>>,
+    parts: Mutex<SortedMap<PartitionId, (u64, RecordCount)>>,
     background: Arc<Semaphore>,
 }
 

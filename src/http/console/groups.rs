@@ -1,6 +1,5 @@
 //! Describes consumer groups, diagnoses their lag, and resets their offsets.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::AssignmentMode;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetReset};
-use crate::engine::{CollectBTree, GroupId, Offset, PartitionId, Refusal};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet, sort_by, sort_by_key};
 use crate::http::Caller;
 use crate::http::admin::lags::behind;
 use crate::http::admin::transactions::is_visible;
@@ -110,7 +109,7 @@ impl Lag {
     }
 }
 
-type Lags = BTreeMap<PartitionId, (Option<LogEnds>, Lag)>;
+type Lags = SortedMap<PartitionId, (Option<LogEnds>, Lag)>;
 
 #[derive(Serialize)]
 struct GroupJson<Members> {
@@ -123,7 +122,7 @@ struct GroupJson<Members> {
     generation: i32,
     diagnosis: Diagnosis,
     members: Members,
-    topics: BTreeSet<String>,
+    topics: SortedSet<String>,
     #[serde(flatten)]
     lag: Lag,
 }
@@ -157,7 +156,7 @@ impl Console {
     async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: Listing, caller: &Caller) -> ApiResult {
         let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
         ids.retain(|id| id.as_str().starts_with(&prefix) && caller.sees_group(id.as_str()));
-        ids.sort_unstable();
+        sort_by(&mut ids, Ord::cmp);
         let (total, mut items) = (ids.len(), Vec::new());
         ids.truncate(limit);
         let deadline = Instant::now() + READ_BUDGET;
@@ -194,11 +193,9 @@ impl Console {
         let (lags, group) = self
             .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group))
             .await?;
-        let holders: BTreeMap<_, _> = blocked
-            .iter()
-            .map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder))
-            .collect_btree();
-        let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
+        let holders: SortedMap<_, _> =
+            blocked.iter().map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder)).collect();
+        let (mut members, mut owners) = (Vec::new(), SortedMap::new());
         for member in &group.description.members {
             let mut assigned =
                 member.assigned().filter(|_| group.reads.assigned == AssignmentMode::ByGroup).unwrap_or_default();
@@ -232,7 +229,7 @@ impl Console {
             })
         });
         let mut offsets: Vec<_> = offsets.collect();
-        offsets.sort_unstable_by_key(|row| (row.topic, row.partition));
+        sort_by_key(&mut offsets, |row| (row.topic, row.partition));
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members),
             offsets,
@@ -240,8 +237,8 @@ impl Console {
         })
     }
 
-    async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartitionId, LogEnds> {
-        let parts: BTreeSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect_btree();
+    async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> SortedMap<PartitionId, LogEnds> {
+        let parts: SortedSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
         self.ops.ends_of(parts.into_iter().collect()).await
     }
 
@@ -249,7 +246,7 @@ impl Console {
     fn lags(
         &self,
         group: &GroupProgress,
-        ends: &BTreeMap<PartitionId, LogEnds>,
+        ends: &SortedMap<PartitionId, LogEnds>,
         deadline: Instant,
         caller: &Caller,
     ) -> Lags {
@@ -275,7 +272,7 @@ impl Console {
             };
             (Some(*ends), counted.unwrap_or(lag))
         };
-        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect_btree()
+        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
 
     /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
@@ -304,7 +301,7 @@ impl Console {
         if group.reads.has_members {
             return Err(Refusal::NonEmptyGroup.into());
         }
-        let (mut resets, mut moved) = (BTreeMap::new(), Vec::new());
+        let (mut resets, mut moved) = (SortedMap::new(), Vec::new());
         for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
             let part = self.part(&topic, partition)?;
             let before = group.offsets.get(&part).map(|commit| commit.offset);
@@ -341,11 +338,11 @@ fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
 
 /// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
 /// for.
-fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartitionId> {
-    let mut parts: BTreeSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect_btree();
+fn parts_read(group: &GroupProgress, catalog: &Catalog) -> SortedSet<PartitionId> {
+    let mut parts: SortedSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
     if group.reads.assigned == AssignmentMode::ByGroup {
         let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
-        let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect_btree();
+        let topics: SortedSet<_> = committed.chain(&group.reads.topics).collect();
         parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts));
     }
     parts
@@ -362,7 +359,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
         generation: group.generation,
         diagnosis: diagnose(group, lags),
         members,
-        topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect_btree(),
+        topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
         lag: Lag {
             lag_stable: sum(|lag| lag.lag_stable),
             lag_high_watermark: sum(|lag| lag.lag_high_watermark),

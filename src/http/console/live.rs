@@ -14,9 +14,9 @@ use super::records::Bounds;
 use super::routes::{ReadRoute, get, read};
 use super::scan::{Cursor, Direction};
 use super::{ApiError, ApiReply, ApiResult, Console};
+use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Topic;
-use crate::engine::{CollectBTree, Refusal};
 use crate::http::Caller;
 use crate::runtime::broker::Readable;
 use crate::runtime::futures::first;
@@ -68,7 +68,7 @@ impl Console {
                 |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
             (*index, resume.as_ref().map_or(end, resumed))
         };
-        let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect_btree()), mpsc::channel(1));
+        let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
         let live = LiveStream {
             console: Arc::clone(&self),
             caller: caller.clone(),

@@ -3,7 +3,6 @@
 //! The state is always exact: it comes from the marker, the index of aborted transactions and the partition's open
 //! transactions. The search for a transaction's first and last offset reads a bounded number of batch headers.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::Serialize;
@@ -14,7 +13,7 @@ use super::items::Item;
 use super::scan::Cursor;
 use crate::engine::log::outline::{TxnExtent, extents};
 use crate::engine::partition::Aborted;
-use crate::engine::{CollectBTree, Offset, Outcome, PartitionId, Producer, Refusal};
+use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use crate::http::Caller;
 use crate::runtime::broker::{Broker, Readable};
 use crate::runtime::history::{InPartition, Timeline};
@@ -58,21 +57,21 @@ enum State {
 }
 
 /// A partition's open transactions by first offset. It is `None` for a damaged partition, which cannot be queried.
-pub(super) type OpenTxns = Option<BTreeMap<Offset, Producer>>;
+pub(super) type OpenTxns = Option<SortedMap<Offset, Producer>>;
 
 /// Must be called after the view is taken and before the index of aborted transactions is read. A transaction that is
 /// no longer open is then either in that index or committed.
 pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<OpenTxns, Refusal> {
     let view = log.published;
     if view.last_stable >= view.high_watermark {
-        return Ok(Some(BTreeMap::new()));
+        return Ok(Some(SortedMap::new()));
     } else if view.availability == Availability::Damaged {
         return Ok(None);
     }
     let producers = broker.describe_producers(log.part()).await?.into_iter();
     let open =
         producers.filter_map(|state| Some((state.current_txn_start?, Producer { id: state.id, epoch: state.epoch })));
-    Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect_btree()))
+    Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect()))
 }
 
 /// Returns the transactions of these items, and the open ones of these partitions. This function blocks.
@@ -87,8 +86,7 @@ pub(super) fn find(
     for (cursor, open) in cursors.iter().zip(open) {
         let finder = TxnFinder { broker, cursor, open, max: MAX_HEADS / cursors.len(), deadline };
         let rows = items.iter().filter(|item| item.partition == cursor.index);
-        let on_page =
-            finder.of_rows(&rows.filter_map(|item| Some((item.offset, item.txn_producer?))).collect_btree())?;
+        let on_page = finder.of_rows(&rows.filter_map(|item| Some((item.offset, item.txn_producer?))).collect())?;
         let others = finder.open_beside(&on_page, limit)?;
         limit -= others.len();
         all.extend(on_page.into_iter().chain(others));
@@ -106,7 +104,7 @@ struct TxnFinder<'a> {
 
 impl TxnFinder<'_> {
     /// `rows` has the producer id at each offset.
-    fn of_rows(&self, rows: &BTreeMap<Offset, i64>) -> Result<Vec<Txn>, Refusal> {
+    fn of_rows(&self, rows: &SortedMap<Offset, i64>) -> Result<Vec<Txn>, Refusal> {
         let (Some(first), Some(last)) = (rows.keys().next(), rows.keys().next_back()) else { return Ok(Vec::new()) };
         let (log, view, mut range) = (&self.cursor.log, self.cursor.log.published, *first..last + 1);
         let aborted = self.broker.aborted_in(log, &range)?;
@@ -229,14 +227,11 @@ impl Console {
         if txns.is_empty() {
             return Ok(());
         }
-        let producers: BTreeSet<i64> = txns.iter().map(|txn| txn.producer_id).collect_btree();
+        let producers: SortedSet<i64> = txns.iter().map(|txn| txn.producer_id).collect();
         let mut owners = self.broker.describe_owners(producers.into_iter().collect()).await?;
         owners.retain(|owner| caller.sees_transaction(owner.id.as_str()));
-        let starts: BTreeMap<_, _> = txns
-            .iter()
-            .enumerate()
-            .map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at))
-            .collect_btree();
+        let starts: SortedMap<_, _> =
+            txns.iter().enumerate().map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at)).collect();
         let position = |timeline: &Timeline, here: &InPartition| {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)

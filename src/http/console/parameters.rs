@@ -1,13 +1,12 @@
 //! The query parameters of the console's routes.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 use hyper::http::request::Parts;
 
 use super::ApiError;
-use crate::engine::Offset;
+use crate::engine::{Offset, SortedMap};
 use crate::http::origin::header;
 use crate::http::query::Query;
 use crate::http::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
@@ -63,7 +62,7 @@ impl FromStr for Start {
 
 /// An offset in each partition, written as `0.17,1.4`.
 #[derive(Clone, Default)]
-pub(super) struct Positions(pub(super) BTreeMap<i32, Offset>);
+pub(super) struct Positions(pub(super) SortedMap<i32, Offset>);
 
 impl FromStr for Positions {
     type Err = ();

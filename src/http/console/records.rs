@@ -17,7 +17,7 @@ use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::engine::access::Operation;
 use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
-use crate::engine::{CollectBTree, Offset, PartitionId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::http::Caller;
 use crate::http::router::Names;
 use crate::runtime::broker::Readable;
@@ -348,7 +348,7 @@ fn no_record() -> ApiError {
 
 fn next(cursors: &[Cursor], direction: Direction) -> String {
     let positions =
-        |at: fn(&Cursor) -> Offset| Positions(cursors.iter().map(|cursor| (cursor.index, at(cursor))).collect_btree());
+        |at: fn(&Cursor) -> Offset| Positions(cursors.iter().map(|cursor| (cursor.index, at(cursor))).collect());
     match direction {
         Direction::Forward => format!("after:{}", positions(|cursor| cursor.left.start)),
         Direction::Backward => format!("before:{}", positions(|cursor| cursor.left.end)),

@@ -1,16 +1,14 @@
 //! Creates, configures, grows, purges and deletes topics.
 
-use std::collections::BTreeMap;
-
 use hyper::StatusCode;
 use serde::Deserialize;
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
 use crate::duration::duration_ms;
-use crate::engine::Refusal;
 use crate::engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
 use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use crate::engine::{Refusal, SortedMap};
 use crate::runtime::futures::join_all;
 use crate::runtime::messages::TopicKey;
 
@@ -27,7 +25,7 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         change(Audit::new("delete topic", topic), caller.needs_on_topic(Delete, topic), console.delete_topic(topic))
     }),
     on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
-        let settings: BTreeMap<String, String> = sent.json()?;
+        let settings: SortedMap<String, String> = sent.json()?;
         let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let audit = Audit::new("change settings", topic).details(&written.join(", "));
         change(audit, caller.needs_on_topic(AlterConfigs, topic), console.configure(topic, settings))
@@ -76,7 +74,7 @@ impl Console {
         self.done()
     }
 
-    async fn configure(&self, name: &str, settings: BTreeMap<String, String>) -> ApiResult {
+    async fn configure(&self, name: &str, settings: SortedMap<String, String>) -> ApiResult {
         let mut keys = Vec::new();
         for (key, written) in settings {
             let value = setting_value(&key, &written)?;

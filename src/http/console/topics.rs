@@ -1,6 +1,5 @@
 //! Describes topics: their contents, their consumer groups, and whether consumers are blocked.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::outline::RecordCount;
-use crate::engine::{CollectBTree, PartitionId, TopicName};
+use crate::engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
 use crate::http::Caller;
 use crate::http::admin::gauges::{held_ms, holds_back};
 use crate::http::v1::{MAX_LIMIT, Page};
@@ -59,7 +58,7 @@ pub(super) struct Sizes {
     taken: Instant,
     /// Total and free bytes.
     pub(super) disk: Option<(u64, u64)>,
-    pub(super) parts: Arc<BTreeMap<PartitionId, u64>>,
+    pub(super) parts: Arc<SortedMap<PartitionId, u64>>,
 }
 
 #[derive(Serialize)]
@@ -112,9 +111,9 @@ struct Setting {
 
 /// Data that is collected once for all topics of a request.
 struct TopicStats {
-    ends: BTreeMap<PartitionId, LogEnds>,
+    ends: SortedMap<PartitionId, LogEnds>,
     sizes: Sizes,
-    groups: BTreeMap<TopicName, usize>,
+    groups: SortedMap<TopicName, usize>,
     max_counted: i64,
     /// The remaining time for counting.
     counting: Duration,
@@ -144,8 +143,8 @@ impl Console {
     }
 
     async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> ApiResult {
-        let indexes: BTreeMap<PartitionId, i32> =
-            self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect_btree();
+        let indexes: SortedMap<PartitionId, i32> =
+            self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
         let mut offsets = self.broker.visible_offsets().await?;
         offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
         let items = offsets.iter().take(MAX_LIMIT).map(|((group, part), seen)| {
@@ -162,7 +161,7 @@ impl Console {
         }
         let all = self.broker.router().partitions.all().into_iter().map(|(part, _)| part).collect();
         let used = self.broker.disk_use(all).await?;
-        let parts = Arc::new(used.parts.into_iter().collect_btree());
+        let parts = Arc::new(used.parts.into_iter().collect());
         Ok(cached.insert(Sizes { taken: Instant::now(), disk: used.disk, parts }).clone())
     }
 
@@ -188,13 +187,13 @@ impl Console {
         .await
     }
 
-    async fn groups_by_topic(&self, caller: &Caller) -> Result<BTreeMap<TopicName, usize>, ApiError> {
+    async fn groups_by_topic(&self, caller: &Caller) -> Result<SortedMap<TopicName, usize>, ApiError> {
         let (offsets, reads) = (self.broker.visible_offsets().await?, self.broker.group_topics().await?);
         let catalog = self.broker.catalog();
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
-        let mut groups = BTreeMap::new();
-        let readers: BTreeSet<_> = committed.chain(subscribed).collect_btree();
+        let mut groups = SortedMap::new();
+        let readers: SortedSet<_> = committed.chain(subscribed).collect();
         for (topic, _) in readers.into_iter().filter(|(_, group)| caller.sees_group(group.as_str())) {
             *groups.entry(topic.clone()).or_default() += 1;
         }
@@ -268,7 +267,7 @@ impl Console {
         let given = topic.settings.iter().map(|(name, _)| name);
         let names: Vec<String> = SETTINGS.into_iter().chain(given).map(str::to_owned).collect();
         let mut entries = topic.settings.describe(Some(&names), self.broker.defaults());
-        entries.sort_by_cached_key(|entry| names.iter().position(|name| *name == entry.name));
+        sort_by_key(&mut entries, |entry| names.iter().position(|name| *name == entry.name));
         let settings = entries.into_iter().filter_map(|entry| {
             let ConfigValue::Text(value) = entry.value else { return None };
             let source = if entry.source == ConfigSource::Topic { "topic" } else { "default" };

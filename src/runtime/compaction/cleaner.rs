@@ -2,7 +2,6 @@
 //!
 //! Like retention, it examines a partition that is not open by its file names and sizes, and opens it only if it is due.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine::catalog::BrokerLevels;
 use crate::engine::compaction::{Compaction, Need};
-use crate::engine::{PartitionId, TopicId, sort_by};
+use crate::engine::{PartitionId, SortedMap, TopicId, sort_by};
 use crate::runtime::messages::Outgoing;
 use crate::runtime::partition::published::Availability;
 use crate::runtime::router::Router;
@@ -38,7 +37,7 @@ pub struct Cleaner {
     router: Arc<Router>,
     sleeper: Sleeper,
     /// The partitions whose last attempt failed.
-    failed: BTreeMap<PartitionId, Retry>,
+    failed: SortedMap<PartitionId, Retry>,
     /// The partitions of compacted topics at the last survey.
     compacted: Vec<PartitionId>,
 }
@@ -66,7 +65,7 @@ impl Cleaner {
             clock: sleeper.clock(),
             router,
             sleeper,
-            failed: BTreeMap::new(),
+            failed: SortedMap::new(),
             compacted: Vec::new(),
         }
     }

@@ -6,13 +6,12 @@
 pub mod cleaner;
 mod pace;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use crate::engine::compaction::{Compaction, LastWrite};
-use crate::engine::{Now, Offset};
+use crate::engine::{Now, Offset, SortedMap};
 use crate::runtime::messages::PartitionMessage;
 use crate::store::StoreError;
 use crate::store::log::{Change, LogReader, Pass, PassLimits, Step};
@@ -48,7 +47,7 @@ pub struct Prepared {
     pub stable: Offset,
     /// Below this offset all transactions are complete, and a power cut changes nothing about that.
     pub settled: Offset,
-    pub producers: BTreeMap<i64, LastWrite>,
+    pub producers: SortedMap<i64, LastWrite>,
 }
 
 impl fmt::Debug for Prepared {

@@ -1,6 +1,5 @@
 //! The coordinator's steps for topics, log starts, ACLs and credentials, and its read-only queries.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
@@ -13,7 +12,7 @@ use crate::engine::group::STATE_NAMES;
 use crate::engine::quota::QuotaChange;
 use crate::engine::txn::LAST_EPOCH;
 use crate::engine::txn::end::MarkerState;
-use crate::engine::{CollectBTree, Now, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
+use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 use crate::runtime::access::AccessChange;
 use crate::runtime::events::Event;
 use crate::runtime::messages::{
@@ -28,7 +27,7 @@ impl Coordinator {
     pub(super) fn create_topics(&mut self, to: ReplyTo, specs: &[(CreateTopic, TopicId)], effects: &mut Effects) {
         let specs_only: Vec<CreateTopic> = specs.iter().map(|(spec, _)| spec.clone()).collect();
         let planned = self.state.catalog().plan_create(&specs_only, |_| Ok(()), &self.settings.topics);
-        let by_name: BTreeMap<&str, _> = specs.iter().rev().map(|spec| (spec.0.name.as_str(), spec)).collect_btree();
+        let by_name: SortedMap<&str, _> = specs.iter().rev().map(|spec| (spec.0.name.as_str(), spec)).collect();
         let mut created = Vec::new();
         let mut results = Vec::with_capacity(planned.len());
         for (name, plan) in planned {
@@ -63,7 +62,7 @@ impl Coordinator {
 
     /// Deletes as many of the topics as fit in a turn, and replies with their results.
     pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], now: Now, effects: &mut Effects) {
-        let mut topics: BTreeMap<TopicId, Arc<Topic>> = BTreeMap::new();
+        let mut topics: SortedMap<TopicId, Arc<Topic>> = SortedMap::new();
         let (mut results, mut rows) = (Vec::new(), 0_usize);
         let mut delete = |key: &TopicKey| {
             let (topic, unknown) = match key {
@@ -182,7 +181,7 @@ pub(super) fn catalog_changes(effects: &[Effects]) -> Option<CatalogChange> {
         }
     }
     if let Some(CatalogChange { created, deleted, .. }) = &mut all {
-        let deleted: BTreeSet<PartitionId> = deleted.iter().copied().collect_btree();
+        let deleted: SortedSet<PartitionId> = deleted.iter().copied().collect();
         created.retain(|(part, _)| !deleted.contains(part));
     }
     all
@@ -248,7 +247,7 @@ impl Coordinator {
         secret: SaltSecret,
         mut audit: impl FnMut(String),
     ) -> Reply {
-        let mut by_user: BTreeMap<&str, Vec<&CredentialChange>> = BTreeMap::new();
+        let mut by_user: SortedMap<&str, Vec<&CredentialChange>> = SortedMap::new();
         changes.iter().for_each(|change| by_user.entry(&change.user).or_default().push(change));
         let results = by_user.into_iter().map(|(user, changes)| {
             let result = self.state.alter_user(&changes, secret);

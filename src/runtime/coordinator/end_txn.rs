@@ -28,7 +28,6 @@
 //! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
 //! `Completed`, `Finished`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
@@ -40,7 +39,9 @@ use crate::engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
 use crate::engine::txn::{Addition, Txn, TxnClaim};
-use crate::engine::{CollectBTree, Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use crate::engine::{
+    Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId,
+};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::FencingReason;
 use crate::runtime::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
@@ -77,7 +78,7 @@ impl Coordinator {
         match self.state.check_end(claimed, outcome, resolution.protocol) {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
             Ok((EndCheck::AbortEmpty, _)) => {
-                match self.add(command, claimed, &Addition::Parts(BTreeSet::new()), now, effects) {
+                match self.add(command, claimed, &Addition::Parts(SortedSet::new()), now, effects) {
                     Ok(begun) => self.request_end(id, begun.number, request(), effects),
                     Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
                 }
@@ -152,7 +153,7 @@ pub(super) struct Ending {
     /// Identifies the seal round, so that late reports from an abandoned round are ignored.
     round: u64,
     producer_id: i64,
-    seals: BTreeMap<PartitionId, SealState>,
+    seals: SortedMap<PartitionId, SealState>,
     /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
     requests: Vec<EndRequest>,
     /// When to attempt the decision without a further seal report, for example after a full disk.
@@ -210,7 +211,7 @@ impl Coordinator {
             turn.at_once.push(Outgoing::Partition(*part, message));
         }
         let state = if skips_seals { SealState::Durable(Offset::MAX) } else { SealState::Requested };
-        let seals = parts.iter().map(|part| (*part, state)).collect_btree();
+        let seals = parts.iter().map(|part| (*part, state)).collect();
         let (requests, requested_mono_ms) = (vec![request], now.mono_ms);
         let ending =
             Ending { number, round, producer_id, seals, requests, retry_mono_ms: None, tries: 0, requested_mono_ms };
@@ -282,12 +283,12 @@ impl Ending {
     }
 
     /// Returns each partition's log end at its seal, or `None` for a deleted partition.
-    fn log_ends(&self) -> BTreeMap<PartitionId, Option<Offset>> {
+    fn log_ends(&self) -> SortedMap<PartitionId, Option<Offset>> {
         let end = |state: &SealState| match state {
             SealState::Requested | SealState::Gone => None,
             SealState::Closed(end) | SealState::Durable(end) => Some(*end),
         };
-        self.seals.iter().map(|(part, state)| (*part, end(state))).collect_btree()
+        self.seals.iter().map(|(part, state)| (*part, end(state))).collect()
     }
 }
 

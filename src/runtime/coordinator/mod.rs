@@ -26,7 +26,6 @@ mod operator;
 mod share;
 mod waiting;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::config::Config;
@@ -36,7 +35,10 @@ use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
 use crate::engine::partition::MarkerRequest;
 use crate::engine::txn::end::Resolution;
-use crate::engine::{GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId, group};
+use crate::engine::{
+    GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TransactionalId,
+    group,
+};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::{Decision, Event, Events};
 use crate::runtime::faults::Faults;
@@ -88,18 +90,18 @@ pub struct Coordinator {
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
     events: Events,
-    endings: BTreeMap<TransactionalId, Ending>,
+    endings: SortedMap<TransactionalId, Ending>,
     /// The numbers of the transactions that a step of this turn has requested to end.
-    ending_this_turn: BTreeSet<u64>,
+    ending_this_turn: SortedSet<u64>,
     /// The number of seal rounds started so far.
     rounds: u64,
     /// Partitions whose `transactional` flag is not flushed yet. All their grants wait for that flush.
-    first_unflushed: BTreeSet<PartitionId>,
-    waiting: BTreeMap<TransactionalId, Vec<WaitingRequest>>,
+    first_unflushed: SortedSet<PartitionId>,
+    waiting: SortedMap<TransactionalId, Vec<WaitingRequest>>,
     /// The decisions with marker reports that `complete_decisions` has not checked yet.
-    progressed: BTreeSet<u64>,
+    progressed: SortedSet<u64>,
     /// The decisions whose markers are all on disk. Their rows are removed with a later commit.
-    completed: BTreeSet<u64>,
+    completed: SortedSet<u64>,
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
     disk_full: Option<String>,
@@ -127,9 +129,9 @@ pub struct CoordinatorTurn {
     /// Messages to send when all commits so far are on disk.
     pub held: Vec<Outgoing>,
     /// The markers to write in each partition, with their decision ids. They must follow those commits in the journal.
-    pub markers: BTreeMap<PartitionId, Vec<(u64, MarkerRequest)>>,
+    pub markers: SortedMap<PartitionId, Vec<(u64, MarkerRequest)>>,
     /// Those of these partitions that belong to a wide transaction. See [`Outgoing::Bulk`].
-    pub bulk: BTreeSet<PartitionId>,
+    pub bulk: SortedSet<PartitionId>,
     /// How many commits the turn made. It is more than one only on a full disk.
     pub commits: u64,
     /// The last commit, encoded for the journal.
@@ -262,13 +264,13 @@ impl Coordinator {
             store,
             settings,
             events,
-            endings: BTreeMap::new(),
-            ending_this_turn: BTreeSet::new(),
+            endings: SortedMap::new(),
+            ending_this_turn: SortedSet::new(),
             rounds: 0,
-            first_unflushed: BTreeSet::new(),
-            waiting: BTreeMap::new(),
-            progressed: BTreeSet::new(),
-            completed: BTreeSet::new(),
+            first_unflushed: SortedSet::new(),
+            waiting: SortedMap::new(),
+            progressed: SortedSet::new(),
+            completed: SortedSet::new(),
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
             disk_full: None,
@@ -295,7 +297,7 @@ impl Coordinator {
         self.complete_decisions(now, &mut turn, &mut steps);
         self.state.commit();
         self.add_due_steps(now, &mut turn, &mut steps);
-        let mut decided = BTreeSet::new();
+        let mut decided = SortedSet::new();
         steps.retain(|step| !matches!(step, Step::Decide(id) if !decided.insert(id.clone())));
         let access = Arc::clone(self.state.access());
         let effects = self.store_steps(&steps, now)?;

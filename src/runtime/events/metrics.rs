@@ -2,7 +2,6 @@
 //!
 //! `prepare` lasts from `EndRequested` to `Decided`, `markers` until `Completed`, and `complete` until `Finished`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,13 +9,13 @@ use parking_lot::Mutex;
 use super::{Decision, Event};
 use crate::config::Durability;
 use crate::engine::txn::end::{EndCause, MarkerState, PendingMarkers};
-use crate::engine::{Now, Outcome, PartitionId, Refusal};
+use crate::engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
 use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, MarkerResult, Metrics, Phase};
 use crate::runtime::messages::MarkerStatus;
 
 /// The timers of the decisions with pending markers, by decision id. Only the coordinator's events take the lock, so it
 /// is never contended.
-pub(super) type PhaseTimers = Mutex<BTreeMap<u64, PhaseTimer>>;
+pub(super) type PhaseTimers = Mutex<SortedMap<u64, PhaseTimer>>;
 
 pub(super) struct PhaseTimer {
     outcome: Outcome,

@@ -1,6 +1,6 @@
 //! Startup and shutdown of the harness, in the same order as in `server`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::TxnProtocol;
-use crate::engine::{Now, PartitionId, TopicId};
+use crate::engine::{Now, PartitionId, SortedMap, TopicId};
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
 use crate::runtime::events::Events;
@@ -94,11 +94,11 @@ impl Harness {
             group: None,
             settlement: None,
             written: 0,
-            parts: BTreeMap::new(),
+            parts: SortedMap::new(),
             catalog: Arc::new(Catalog::of(Vec::new())),
             inbox: VecDeque::new(),
             request_count: 0,
-            replies: BTreeMap::new(),
+            replies: SortedMap::new(),
             trace: Vec::new(),
             tracing: true,
             broken: None,
@@ -148,7 +148,7 @@ impl Harness {
             let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
             (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
         };
-        let known: BTreeMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
+        let known: SortedMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
         remove_leftovers(&self.disk, &starts, &known)?;
         let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
         let (disk, options, catalog) = (self.disk.clone(), self.options, Arc::clone(&self.catalog));

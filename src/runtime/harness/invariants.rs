@@ -1,21 +1,19 @@
 //! Invariants that must hold after every step (T-1202), and at the end of a run.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::Harness;
 use crate::engine::txn::TxnState;
 use crate::engine::txn::end::MarkerState;
-use crate::engine::{Offset, Outcome, PartitionId, Producer};
+use crate::engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 use crate::runtime::partition::published::{Availability, Published};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]
 pub(crate) struct ReaderHistory {
-    views: BTreeMap<PartitionId, Published>,
+    views: SortedMap<PartitionId, Published>,
     /// Every offset that readers were given, with what was there.
-    given: BTreeMap<(PartitionId, Offset), Vec<u8>>,
+    given: SortedMap<(PartitionId, Offset), Vec<u8>>,
     /// Where each producer's batch was, whether or not it is still there.
-    placed: BTreeMap<(PartitionId, Producer, i32), Offset>,
+    placed: SortedMap<(PartitionId, Producer, i32), Offset>,
 }
 
 impl ReaderHistory {
@@ -80,7 +78,7 @@ pub(crate) fn nothing_hangs(harness: &Harness) {
 
 /// T-1202 (4): nothing is stored twice.
 pub(crate) fn nothing_twice(harness: &Harness, part: PartitionId) {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for found in harness.read(part, false).into_iter().filter(|found| found.marker.is_none()) {
         if let Some(producer) = found.header.producer() {
             let key = (producer, found.header.base_sequence);

@@ -14,13 +14,13 @@ pub(crate) mod store;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::engine::catalog::Catalog;
 use crate::engine::log::segments::partition_dir;
-use crate::engine::{Now, Offset, PartitionId, ReplyTo};
+use crate::engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
@@ -75,11 +75,11 @@ pub(crate) struct Harness {
     /// The number of the coordinator's last commit.
     pub(crate) written: u64,
     pub(crate) part_settings: PartitionSettings,
-    pub(crate) parts: BTreeMap<PartitionId, HarnessPartition>,
+    pub(crate) parts: SortedMap<PartitionId, HarnessPartition>,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) inbox: VecDeque<CoordinatorMessage>,
     pub(crate) request_count: u64,
-    pub(crate) replies: BTreeMap<ReplyTo, Reply>,
+    pub(crate) replies: SortedMap<ReplyTo, Reply>,
     /// One line for each step and message, if `tracing` is set.
     pub(crate) trace: Vec<String>,
     pub(crate) tracing: bool,

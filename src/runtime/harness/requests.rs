@@ -370,7 +370,7 @@ impl Harness {
 
 /// Drops the markers and the aborted batches of one fetch, as a read_committed consumer does.
 pub(crate) fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>) -> Vec<ReadBatch> {
-    let mut ends = std::collections::BTreeMap::new();
+    let mut ends = crate::engine::SortedMap::new();
     let mut delivered = Vec::new();
     let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();
     for found in batches {

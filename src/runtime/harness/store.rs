@@ -1,10 +1,10 @@
 //! An in-memory coordinator store that fails on demand and loses unflushed commits in a power cut.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::engine::SortedMap;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
@@ -36,7 +36,7 @@ pub(crate) struct FakeDb(Arc<Mutex<Commits>>);
 #[derive(Default)]
 struct Commits {
     /// The rows at startup.
-    base: BTreeMap<RowKey, RowValue>,
+    base: SortedMap<RowKey, RowValue>,
     commits: Vec<Rows>,
     flushed: usize,
     journal_id: Option<u64>,
@@ -84,7 +84,7 @@ impl FakeDb {
     }
 }
 
-fn rows_after(inner: &Commits, kept: usize) -> BTreeMap<RowKey, RowValue> {
+fn rows_after(inner: &Commits, kept: usize) -> SortedMap<RowKey, RowValue> {
     let mut rows = inner.base.clone();
     for commit in inner.commits.iter().take(kept) {
         for gone in commit.unstaged() {

@@ -1,11 +1,11 @@
 //! Builds timelines from queued reports, and evicts the oldest.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::{MAX_TRANSACTIONS, TimedEnd, Timeline};
 use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
+use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, TransactionalId};
 use crate::runtime::messages::MarkerStatus;
 
 /// The part of an event that the history needs, in a small owned form that can wait in the queue.
@@ -24,11 +24,11 @@ pub(super) enum Report {
 #[derive(Default)]
 pub(super) struct Timelines {
     /// Unfinished transactions by number. They are boxed so that the map moves only pointers.
-    pub(super) running: BTreeMap<u64, Box<Timeline>>,
+    pub(super) running: SortedMap<u64, Box<Timeline>>,
     /// The number of each producer's undecided transaction.
-    pub(super) by_producer: BTreeMap<i64, u64>,
+    pub(super) by_producer: SortedMap<i64, u64>,
     /// The transaction number of each decision with pending markers.
-    pub(super) by_decision: BTreeMap<u64, u64>,
+    pub(super) by_decision: SortedMap<u64, u64>,
     /// Finished transactions, oldest first.
     pub(super) finished: VecDeque<Box<Timeline>>,
     pub(super) bytes: usize,

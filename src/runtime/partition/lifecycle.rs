@@ -1,7 +1,6 @@
 //! The lifecycle of a partition: opened at its first message, quarantined if it is damaged, and removed with its topic.
 //! While a partition has no owner, its messages are handled here, with the replies of `ownerless`.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use super::published::{Availability, Published, SharedPartition};
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{MarkerRequest, PendingRetries};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::backup::{BackupFiles, FilesLookup};
 use crate::runtime::events::Event;
@@ -35,7 +34,7 @@ pub struct Lifecycle {
     /// The batches that were refused while the partition could not be opened.
     missed: PendingRetries,
     /// The last `Seal` of each producer that arrived while the partition could not be opened.
-    seals: BTreeMap<i64, PartitionMessage>,
+    seals: SortedMap<i64, PartitionMessage>,
     /// Set while the partition is quarantined because the device refused a read, which may pass.
     reread: Option<Reread>,
     /// The messages that the owner had postponed when its topic was deleted. The turn with `Drop` answers them.
@@ -107,7 +106,7 @@ impl Lifecycle {
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
     ) -> Self {
-        let (backlog, missed, seals) = (Vec::new(), PendingRetries::default(), BTreeMap::new());
+        let (backlog, missed, seals) = (Vec::new(), PendingRetries::default(), SortedMap::new());
         Self {
             part,
             shared,

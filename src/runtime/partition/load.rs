@@ -1,6 +1,5 @@
 //! Loads a partition from its files: at its first use, and again after a failed write.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
@@ -17,7 +16,7 @@ use crate::engine::log::epochs::{is_nearly, topic_id_text};
 use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset, PartitionId, Producer};
+use crate::engine::{Now, Offset, PartitionId, Producer, SortedSet};
 use crate::runtime::backup::{BackupFiles, FilesLookup, TailCut};
 use crate::runtime::messages::PartitionConfig;
 use crate::store::StoreError;
@@ -98,7 +97,7 @@ impl PartitionOwner {
             source,
             grants: Vec::new(),
             producers,
-            sealed: BTreeSet::new(),
+            sealed: SortedSet::new(),
             moving: None,
             preparing: None,
             memory: MemoryState::InSync,

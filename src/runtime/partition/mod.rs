@@ -14,16 +14,15 @@ mod traffic;
 mod trim;
 pub mod turn;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use crate::config::{Config, Durability};
-use crate::engine::TransactionalId;
 use crate::engine::batch::Header;
 use crate::engine::log::Incarnations;
 use crate::engine::partition::{Grant, Partition};
 use crate::engine::{Now, Offset, PartitionId};
+use crate::engine::{SortedSet, TransactionalId};
 use crate::runtime::backup::Backups;
 use crate::runtime::events::Events;
 use crate::runtime::group_commit::GroupCommit;
@@ -81,7 +80,7 @@ pub struct PartitionOwner {
     /// The current grants, kept so that a reload can restore them.
     grants: Vec<Grant>,
     /// The sealed grants, by producer id and transaction number.
-    sealed: BTreeSet<(i64, u64)>,
+    sealed: SortedSet<(i64, u64)>,
     /// A new log start that is not stored yet.
     moving: Option<Offset>,
     preparing: Option<compact::Preparing>,

@@ -1,10 +1,9 @@
 //! Counts a partition's appends for the metrics of its topic.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::engine::batch::Header;
-use crate::engine::{Outcome, Producer, TopicName};
+use crate::engine::{Outcome, Producer, SortedMap, TopicName};
 use crate::metrics::{Metrics, TopicTraffic};
 
 /// One appended batch.
@@ -29,7 +28,7 @@ pub(super) struct TrafficCounter {
     traffic: Arc<TopicTraffic>,
     generation: u64,
     /// The batches and bytes of each producer's open transaction, which are reported if it aborts.
-    open: BTreeMap<i64, (u64, u64)>,
+    open: SortedMap<i64, (u64, u64)>,
 }
 
 impl Counted {
@@ -55,7 +54,7 @@ impl TrafficCounter {
     pub(super) fn of(metrics: &Arc<Metrics>, topic: &TopicName) -> Self {
         let generation = metrics.topic_generation();
         let (traffic, metrics) = (metrics.topic(topic), Arc::clone(metrics));
-        Self { metrics, topic: topic.clone(), traffic, generation, open: BTreeMap::new() }
+        Self { metrics, topic: topic.clone(), traffic, generation, open: SortedMap::new() }
     }
 
     /// Counts what a turn has appended, in its order.

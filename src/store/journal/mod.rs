@@ -15,7 +15,7 @@ mod reread;
 mod start;
 mod stored;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};
 pub use stored::StoredJournal;
 
-use crate::engine::PartitionId;
+use crate::engine::{PartitionId, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
@@ -68,7 +68,7 @@ pub struct Journal {
     queued_bytes: usize,
     last_entry: u64,
     /// The logs that have bytes which are durable only in the journal.
-    unsettled_logs: BTreeMap<PartitionId, SyncJob>,
+    unsettled_logs: SortedMap<PartitionId, SyncJob>,
     unsettled_rows: bool,
 }
 
@@ -283,7 +283,7 @@ struct Halves {
     settled_on_disk: u64,
     unsettled_bytes: u64,
     /// The log ends that each half repeats at its beginning.
-    ends: BTreeMap<PartitionId, LogPosition>,
+    ends: SortedMap<PartitionId, LogPosition>,
     limit_bytes: usize,
     /// The size to which the other half should grow.
     target_bytes: usize,
@@ -363,7 +363,7 @@ impl Halves {
             settled: 0,
             settled_on_disk: 0,
             unsettled_bytes: 0,
-            ends: BTreeMap::new(),
+            ends: SortedMap::new(),
             limit_bytes: usize::try_from(total_bytes / 2).unwrap_or(usize::MAX) / BLOCK_BYTES * BLOCK_BYTES,
             target_bytes: 0,
             min_bytes: 0,

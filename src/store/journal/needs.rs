@@ -1,12 +1,10 @@
 //! Tells `oncelog repair` what replay expects to find in the logs.
 
-use std::collections::BTreeMap;
-
 use super::format::Entry;
 use super::replay::{names, parse_kept_name};
 use super::stored::StoredJournal;
 use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{CollectBTree, Offset, PartitionId};
+use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -16,11 +14,11 @@ pub fn needed_lengths(
     disk: &dyn Disk,
     stored: &StoredJournal,
     rows: &LoadedRows,
-) -> Result<BTreeMap<PartitionId, BTreeMap<Offset, u64>>, StoreError> {
-    let synced: BTreeMap<PartitionId, Offset> =
-        rows.parts.iter().map(|(part, row)| (*part, row.point.map_or(0, |point| point.synced_offset))).collect_btree();
-    let mut needed: BTreeMap<PartitionId, BTreeMap<Offset, u64>> = BTreeMap::new();
-    let mut written: BTreeMap<(PartitionId, Offset), u64> = BTreeMap::new();
+) -> Result<SortedMap<PartitionId, SortedMap<Offset, u64>>, StoreError> {
+    let synced: SortedMap<PartitionId, Offset> =
+        rows.parts.iter().map(|(part, row)| (*part, row.point.map_or(0, |point| point.synced_offset))).collect();
+    let mut needed: SortedMap<PartitionId, SortedMap<Offset, u64>> = SortedMap::new();
+    let mut written: SortedMap<(PartitionId, Offset), u64> = SortedMap::new();
     let mut visit = |entry: Entry<&[u8]>| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
         let Some(synced) = synced.get(&part).filter(|_| end.offset > 0) else { return Ok(()) };

@@ -3,8 +3,6 @@
 //! Every step is idempotent, so an interrupted startup can repeat it. A partition whose entries cannot be applied is
 //! taken out of service. Its entries move to a *kept file*, which every later startup tries again.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +10,8 @@ use std::sync::Arc;
 use super::format::{self, Entry, GroupHeader};
 use super::stored::StoredJournal;
 use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{CollectBTree, Offset, PartitionId};
+use crate::engine::sorted::Entry::{Occupied, Vacant};
+use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::log::{Redo, displaced, stored_dir};
@@ -32,7 +31,7 @@ pub fn apply_all(
     disk: &Arc<dyn Disk>,
     stored: &StoredJournal,
     rows: &LoadedRows,
-) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
+) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     apply_with_kept(disk, stored, rows, Ends::Report)
 }
 
@@ -49,7 +48,7 @@ fn apply_with_kept(
     stored: &StoredJournal,
     rows: &LoadedRows,
     ends: Ends,
-) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
+) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     let mut logs = apply(disk, stored, rows, ends)?;
     let names = names(&**disk)?;
     for (part, (name, id)) in names.iter().filter_map(|name| parse_kept_name(name).map(|(part, id)| (part, (name, id))))
@@ -73,7 +72,7 @@ pub(super) fn replay(
     disk: &Arc<dyn Disk>,
     stored: &StoredJournal,
     rows: &LoadedRows,
-) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
+) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     let (logs, names) = (apply_with_kept(disk, stored, rows, Ends::Store)?, names(&**disk)?);
     for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
         if !names.iter().filter_map(|name| parse_kept_name(name)).any(|(kept, _)| kept == *part) {
@@ -88,10 +87,10 @@ fn apply(
     stored: &StoredJournal,
     rows: &LoadedRows,
     ends: Ends,
-) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect_btree();
-    let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect_btree();
-    let mut logs: BTreeMap<PartitionId, (Redo, ReplayedLog)> = BTreeMap::new();
+) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
+    let topics: SortedMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
+    let parts: SortedMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+    let mut logs: SortedMap<PartitionId, (Redo, ReplayedLog)> = SortedMap::new();
     let displaced = displaced(&**disk, &rows.topics)?;
     stored.each(&mut |entry| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
@@ -100,7 +99,7 @@ fn apply(
             return Ok(());
         };
         let (redo, replayed) = match logs.entry(part) {
-            Occupied(log) => log.into_mut(),
+            Occupied(log) => log,
             Vacant(log) => log.insert((
                 Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
                 ReplayedLog { damage: displaced.get(&part).cloned(), ..ReplayedLog::default() },

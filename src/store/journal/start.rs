@@ -1,14 +1,13 @@
 //! Replays the old journal at startup and then opens a new one.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::replay::{ReplayedLog, replay};
 use super::{FILES, Halves, Journal, StoredJournal};
-use crate::engine::PartitionId;
 use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::{PartitionId, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
@@ -39,7 +38,7 @@ pub struct OpenedJournal {
     /// Every row of `meta.db`.
     pub rows: LoadedRows,
     /// The logs that had entries in the old journal, and those that must not be opened.
-    pub logs: BTreeMap<PartitionId, ReplayedLog>,
+    pub logs: SortedMap<PartitionId, ReplayedLog>,
     pub this_boot: Arc<ThisBoot>,
 }
 

@@ -1,13 +1,12 @@
 //! Finds the groups that an unclean shutdown left in the journal.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
 use super::{FILES, FIRST_BYTES};
-use crate::engine::sort_by_key;
+use crate::engine::{SortedMap, sort_by_key};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
@@ -60,7 +59,7 @@ impl StoredJournal {
             halves.push((input.groups(id, 1)?.first().map(|group| group.header.number), input));
         }
         sort_by_key(&mut halves, |(first, _)| std::cmp::Reverse(*first));
-        let mut found: BTreeMap<u64, StoredGroup> = BTreeMap::new();
+        let mut found: SortedMap<u64, StoredGroup> = SortedMap::new();
         for (first, input) in halves {
             let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);
             if first.is_none() || !is_complete {
@@ -69,7 +68,8 @@ impl StoredJournal {
         }
         let Some(newest) = found.values().next_back().map(|group| group.header) else { return Ok(Self::default()) };
         let oldest = newest.first.min(newest.settled.saturating_add(1));
-        let groups: Vec<StoredGroup> = found.split_off(&oldest).into_values().collect();
+        let groups: Vec<StoredGroup> =
+            found.into_iter().filter(|(number, _)| *number >= oldest).map(|(_, group)| group).collect();
         if let Some((next, missing)) =
             groups.iter().zip(oldest..=u64::MAX).find(|(group, number)| group.header.number != *number)
         {

@@ -53,8 +53,8 @@ impl Fixture {
         commits(&self.disk.crash(PowerCut::LoseAll))
     }
 
-    fn recovered_ends(&self) -> BTreeMap<PartitionId, LogPosition> {
-        let mut ends = BTreeMap::new();
+    fn recovered_ends(&self) -> SortedMap<PartitionId, LogPosition> {
+        let mut ends = SortedMap::new();
         let mut note = |entry: Entry<&[u8]>| {
             if let Entry::Log { part, end, .. } = entry {
                 ends.insert(part, end);

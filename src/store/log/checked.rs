@@ -9,6 +9,7 @@ use std::ops::Range;
 
 use parking_lot::Mutex;
 
+use crate::engine::sort_by_key;
 use crate::store::disk::File;
 use crate::store::log::ReadMode;
 
@@ -93,7 +94,7 @@ impl State {
             is_apart
         });
         if self.ranges.len() >= MAX_RANGES {
-            self.ranges.sort_unstable_by_key(|range| range.end.saturating_sub(range.start));
+            sort_by_key(&mut self.ranges, |range| range.end.saturating_sub(range.start));
             self.ranges.swap_remove(0);
         }
         self.ranges.push(new);

@@ -1,8 +1,8 @@
 //! A checkpoint stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
 
-use crate::engine::Offset;
 use crate::engine::log::OffsetEntry;
 use crate::engine::log::segments::{FileKind, parse_file_name};
+use crate::engine::{Offset, sort_by};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{ReplaceError, replace_file};
@@ -112,7 +112,7 @@ pub(super) fn snapshots(location: &LogDir) -> Result<Vec<Offset>, StoreError> {
         .filter(|(_, kind)| *kind == FileKind::Snapshot)
         .map(|(offset, _)| offset)
         .collect();
-    offsets.sort_unstable_by(|a, b| b.cmp(a));
+    sort_by(&mut offsets, |a, b| b.cmp(a));
     Ok(offsets)
 }
 

@@ -3,7 +3,6 @@
 //! A directory is first *condemned*, which means durably renamed to a name that no partition can have. Its files are
 //! deleted afterward.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -12,7 +11,7 @@ use parking_lot::Mutex;
 use crate::engine::log::epochs::{partition_metadata, read_partition_metadata};
 use crate::engine::log::segments::{FileKind, deleted_dir, is_deleted_dir, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs};
-use crate::engine::{CollectBTree, TopicId};
+use crate::engine::{SortedMap, SortedSet, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file};
 use crate::store::log::checkpoint::replace;
@@ -111,7 +110,7 @@ pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
 pub fn remove_leftovers(
     disk: &dyn Disk,
     starts: &Incarnations,
-    known: &BTreeMap<String, TopicId>,
+    known: &SortedMap<String, TopicId>,
 ) -> Result<Leftovers, StoreError> {
     let root = Path::new("");
     let names = disk.list(root).map_err(|error| StoreError::from_read("data directory", &error))?;
@@ -123,7 +122,7 @@ pub fn remove_leftovers(
             Err(_) => leftovers.kept.push(name.clone()),
         }
     }
-    let topics: BTreeSet<TopicId> = known.values().copied().collect_btree();
+    let topics: SortedSet<TopicId> = known.values().copied().collect();
     let mut unknown = Vec::new();
     for name in names.iter().filter(|name| is_partition(name) && !known.contains_key(*name)) {
         if let Ok(DirOwner::Topic(topic)) = dir_owner(disk, Path::new(name))

@@ -1,7 +1,7 @@
 //! Creates and opens a log.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::engine::log::epochs::partition_metadata;
 use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
-use crate::engine::{Offset, TopicId};
+use crate::engine::{Offset, SortedSet, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX, read_file};
 use crate::store::log::checkpoint::{replace, write_epochs};
@@ -253,7 +253,7 @@ fn refuse_batches(location: &LogDir) -> Result<(), StoreError> {
 #[derive(Default)]
 pub(super) struct DirListing {
     /// The base offsets of the segments that belong to the log.
-    pub(super) bases: BTreeSet<Offset>,
+    pub(super) bases: SortedSet<Offset>,
     /// All index files, including those without a segment.
     others: Vec<(Offset, FileKind)>,
     /// The segments entirely below the log start.

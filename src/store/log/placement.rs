@@ -3,14 +3,13 @@
 //! [`partition_dir`] gives every partition a name of its own. Two cases remain: earlier releases gave the topic
 //! `journal` the names of the journal's files, and some volumes take names that differ only in case for the same.
 
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::directory::{DirOwner, dir_owner};
 use crate::engine::catalog::{Case, Topic};
 use crate::engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
-use crate::engine::{PartitionId, sort_by_key};
+use crate::engine::{PartitionId, SortedMap, sort_by_key};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -68,17 +67,17 @@ pub fn in_way_of_journal(disk: &dyn Disk, topics: &[Topic]) -> Result<Option<Str
 /// Returns the partitions whose directory is also that of another topic, each with a message for the operator. They
 /// must not be opened or replayed, which would destroy the other's log. A directory stays with the topic that it holds,
 /// or else goes to the oldest partition.
-pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<BTreeMap<PartitionId, String>, StoreError> {
-    let mut alike: BTreeMap<String, Vec<&Topic>> = BTreeMap::new();
+pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<SortedMap<PartitionId, String>, StoreError> {
+    let mut alike: SortedMap<String, Vec<&Topic>> = SortedMap::new();
     for topic in topics {
         alike.entry(topic.name.as_str().to_ascii_lowercase()).or_default().push(topic);
     }
     alike.retain(|_, topics| topics.len() > 1);
-    let mut displaced = BTreeMap::new();
+    let mut displaced = SortedMap::new();
     if alike.is_empty() || case_of(disk)? == Case::Distinguished {
         return Ok(displaced);
     }
-    let mut claims: BTreeMap<String, Vec<(PartitionId, &Topic)>> = BTreeMap::new();
+    let mut claims: SortedMap<String, Vec<(PartitionId, &Topic)>> = SortedMap::new();
     for topic in alike.into_values().flatten() {
         for (index, part) in topic.numbered_parts() {
             let dir = partition_dir(topic.name.as_str(), index).to_ascii_lowercase();

@@ -1,6 +1,5 @@
 //! Describes a log's files for a backup. A log only grows, so the described bytes can be copied later.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -8,9 +7,9 @@ use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
 use super::txn_indexes::{Counted, counts_text, read_counts};
 use super::{KeepSnapshots, Log};
-use crate::engine::Offset;
 use crate::engine::log::Entry;
 use crate::engine::partition::Aborted;
+use crate::engine::{Offset, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -52,7 +51,7 @@ pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, facts: &LogFacts<'_>) -> Result<
 pub struct TxnIndexCopies {
     copied: Vec<(Offset, Counted)>,
     /// The counts of the files that are copied.
-    original: BTreeMap<Offset, Counted>,
+    original: SortedMap<Offset, Counted>,
 }
 
 impl TxnIndexCopies {

@@ -15,7 +15,6 @@ mod read;
 mod recovery;
 mod retain;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
@@ -25,7 +24,7 @@ use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{Header, marker};
 use crate::engine::log::Incarnations;
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Outcome, Producer, TopicId};
+use crate::engine::{Now, Outcome, Producer, SortedMap, TopicId};
 use crate::store::StoreError;
 use crate::store::mem_disk::MemDisk;
 
@@ -72,7 +71,7 @@ struct Rig {
     point: Option<RecoveryPoint>,
     /// The leader epoch of new batches.
     epoch: i32,
-    sequences: BTreeMap<i64, i32>,
+    sequences: SortedMap<i64, i32>,
 }
 
 impl Rig {
@@ -87,7 +86,7 @@ impl Rig {
             aborted: Vec::new(),
             point: None,
             epoch: 1,
-            sequences: BTreeMap::new(),
+            sequences: SortedMap::new(),
         }
     }
 

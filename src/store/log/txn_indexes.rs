@@ -4,14 +4,13 @@
 //! file therefore stores the number of entries in each index, and their checksum. If an index does not match, all of
 //! them are rebuilt from the log.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use crate::engine::log::Entry;
 use crate::engine::log::segments::FileKind;
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{CollectBTree, Now, Offset};
+use crate::engine::{Now, Offset, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::read_file;
 use crate::store::log::checkpoint::replace;
@@ -203,11 +202,11 @@ impl Replay for AbortCollector {
 }
 
 /// Returns the stored counts by base offset. A missing or malformed file yields none.
-pub(super) fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>, StoreError> {
+pub(super) fn read_counts(location: &LogDir) -> Result<SortedMap<Offset, Counted>, StoreError> {
     let path = location.dir.join(COUNTS_FILE);
     let bytes = match read_file(&*location.disk, &path, 1 << 24) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(SortedMap::new()),
         Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),
     };
     let text = String::from_utf8(bytes).unwrap_or_default();
@@ -217,5 +216,5 @@ pub(super) fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, Counted>
         Some((base, Counted { entries, sum: fields.next().and_then(|sum| u32::from_str_radix(sum, 16).ok()) }))
     };
     // A line with a checksum replaces the earlier one without.
-    Ok(text.lines().skip(2).filter_map(line).collect_btree())
+    Ok(text.lines().skip(2).filter_map(line).collect())
 }

@@ -1,9 +1,8 @@
 //! What a flush, a failed flush and a power cut do to the bytes of one file.
 
-use std::collections::BTreeSet;
-
 use super::SECTOR_BYTES;
 use super::power::Choice;
+use crate::engine::SortedSet;
 use crate::store::faults::DiskFault;
 
 /// A file's two images and the sectors in which they differ.
@@ -12,9 +11,9 @@ pub(super) struct FileNode {
     pub(super) live: Vec<u8>,
     pub(super) durable: Vec<u8>,
     /// The sectors written since the last flush.
-    pub(super) dirty: BTreeSet<usize>,
+    pub(super) dirty: SortedSet<usize>,
     /// The sectors whose flush failed. They count as clean but are not durable.
-    pub(super) doomed: BTreeSet<usize>,
+    pub(super) doomed: SortedSet<usize>,
     /// The number of the disk change that last wrote to the file.
     pub(super) written_at: u64,
     /// The error of a failed write-back, which the next flush of this file reports.

@@ -1,10 +1,10 @@
 //! The directories of a simulated disk. Each has a live image, a durable image, and the changes between them.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Component, Path};
 
 use super::{Choice, FileNode};
+use crate::engine::SortedMap;
 use crate::store::faults::DiskFault;
 
 /// Files and directories by inode number, with the root at 0. Nodes without a name stay in the list.
@@ -19,8 +19,8 @@ pub(super) enum Node {
 
 #[derive(Default, Clone)]
 pub(super) struct DirNode {
-    pub(super) live: BTreeMap<String, usize>,
-    durable: BTreeMap<String, usize>,
+    pub(super) live: SortedMap<String, usize>,
+    durable: SortedMap<String, usize>,
     pending: Vec<Change>,
 }
 
@@ -54,7 +54,7 @@ impl DirNode {
     }
 }
 
-fn apply(names: &mut BTreeMap<String, usize>, change: &Change) {
+fn apply(names: &mut SortedMap<String, usize>, change: &Change) {
     match change {
         Change::Put(name, node) => {
             names.insert(name.clone(), *node);

@@ -1,6 +1,5 @@
 //! Encodes and decodes the `body` columns. docs/contributing/format.md describes each field.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
@@ -10,7 +9,7 @@ use crate::engine::group::GroupOverrides;
 use crate::engine::group::share::WindowRow;
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
-use crate::engine::{GroupId, Outcome, PartitionId, Producer, TransactionalId};
+use crate::engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
 const TXN: u8 = 1;
 const STAGED: u8 = 1;
@@ -110,11 +109,11 @@ pub(super) fn txn(body: &[u8]) -> Option<Txn> {
 
 fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
     let (number, started_wall_ms) = (from.u64()?, from.i64()?);
-    let mut parts = BTreeSet::new();
+    let mut parts = SortedSet::new();
     for _ in 0..from.count()? {
         parts.insert(PartitionId(from.i64()?));
     }
-    let mut groups = BTreeSet::new();
+    let mut groups = SortedSet::new();
     for _ in 0..from.count()? {
         groups.insert(GroupId::from(from.text()?));
     }
@@ -179,7 +178,7 @@ pub(super) fn pending_markers(body: &[u8]) -> Option<PendingMarkers> {
     let (id, number) = (TransactionalId::from(from.text()?), from.u64()?);
     let marker = Producer { id: from.i64()?, epoch: from.i16()? };
     let outcome = outcome(from.u8()?)?;
-    let mut parts = BTreeMap::new();
+    let mut parts = SortedMap::new();
     for _ in 0..from.count()? {
         let part = PartitionId(from.i64()?);
         parts.insert(

@@ -1,8 +1,6 @@
 //! Encodes a commit as a list of numbered statements. SQLite runs the list at once, and again from the journal if its
 //! write-ahead log has lost the commit.
 
-use std::collections::BTreeMap;
-
 use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
@@ -10,6 +8,7 @@ use rusqlite::{Connection, Error};
 use self::Leaves::{Nothing, OnlyRow, Row};
 use super::body;
 use super::checksum::{Checksum, Selection, sum_of, value_of};
+use crate::engine::SortedMap;
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::engine::fields::{Reader, Writer};
 
@@ -120,7 +119,7 @@ pub(super) fn number(commit: &[u8]) -> Option<u64> {
 /// What the rows that were written last count for in the checksum, by table and key. It spares a commit from reading each
 /// row that it replaces. It must be emptied when a commit fails.
 #[derive(Default)]
-pub(super) struct KnownRows(BTreeMap<Vec<u8>, u64>);
+pub(super) struct KnownRows(SortedMap<Vec<u8>, u64>);
 
 const MAX_KNOWN_ROWS: usize = 2_048;
 const MAX_KNOWN_KEY_BYTES: usize = 128;

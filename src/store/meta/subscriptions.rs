@@ -1,12 +1,12 @@
 //! The table of subscriptions to client metrics, with a row for each config. Like those in `access.rs`, it is created by
 //! the commit that first needs it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rusqlite::Connection;
 
 use super::{Meta, sql_error};
+use crate::engine::SortedMap;
 use crate::engine::client_metrics::Subscription;
 use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::store::StoreError;
@@ -35,7 +35,7 @@ impl Meta {
         if !self.db.table_exists(None, NAME).map_err(|error| sql_error(NAME, &error))? {
             return Ok(Vec::new());
         }
-        let mut by_name: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
+        let mut by_name: SortedMap<String, SortedMap<String, String>> = SortedMap::new();
         for (name, key, value) in self.rows(NAME, "SELECT * FROM client_metrics", |row| row.try_into().map(Some))? {
             by_name.entry(name).or_default().insert(key, value);
         }

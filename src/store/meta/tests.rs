@@ -2,7 +2,6 @@
 
 mod flips;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt;
 
 use super::*;
@@ -16,7 +15,7 @@ use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, 
 use crate::engine::group::{Group, GroupRow};
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
-use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, TopicId, TransactionalId};
+use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
 use crate::store::journal::{FILES, Journal, OpenedJournal};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
@@ -52,8 +51,8 @@ fn txn(state: TxnState) -> Txn {
 fn open_txn() -> TxnState {
     TxnState::Ongoing(Ongoing {
         number: u64::MAX,
-        parts: Arc::new(BTreeSet::from([PartitionId(i64::MIN), PartitionId(0), PartitionId(i64::MAX)])),
-        groups: Arc::new(BTreeSet::from([GroupId::from(""), GroupId::from("a\0b"), GroupId::from("ü")])),
+        parts: Arc::new(SortedSet::from([PartitionId(i64::MIN), PartitionId(0), PartitionId(i64::MAX)])),
+        groups: Arc::new(SortedSet::from([GroupId::from(""), GroupId::from("a\0b"), GroupId::from("ü")])),
         staged: Arc::default(),
         started_wall_ms: -1,
         since_mono_ms: 0,
@@ -91,7 +90,7 @@ fn client(name: Option<&str>, before: Option<&str>) -> LastClient {
 }
 
 /// One row of every kind and shape, with the most unlikely values.
-fn every_row() -> BTreeMap<RowKey, RowValue> {
+fn every_row() -> SortedMap<RowKey, RowValue> {
     let part = |point| PartitionRow {
         topic: TopicId([255; 16]),
         index: i32::MAX,
@@ -169,8 +168,8 @@ fn put(rows: impl IntoIterator<Item = (RowKey, RowValue)>) -> Rows {
 }
 
 /// Converts the loaded state back into rows.
-fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
-    let mut rows = BTreeMap::new();
+fn rows_of(loaded: LoadedRows) -> SortedMap<RowKey, RowValue> {
+    let mut rows = SortedMap::new();
     rows.insert(RowKey::IdCounters, RowValue::IdCounters(loaded.id_counters));
     rows.extend(loaded.parts.into_iter().map(|(part, row)| (RowKey::Part(part), RowValue::Part(row))));
     rows.extend(loaded.groups.into_iter().map(|(id, row)| (RowKey::Group(id), RowValue::Group(row.encode()))));

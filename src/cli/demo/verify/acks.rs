@@ -1,6 +1,5 @@
 //! Stores the acknowledged commits in a local file. Stored in the broker, they would be lost together with the records.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
@@ -12,6 +11,7 @@ use uuid::Uuid;
 
 use super::checker::{PARTS, Series};
 use crate::config::HostPort;
+use crate::engine::SortedMap;
 
 /// All commits that one cluster has acknowledged. The field names are the format of the state file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,13 +24,13 @@ pub(super) struct Acks {
     begun: u64,
     /// The number of transactions in series that retention has deleted.
     pub(super) gone: u64,
-    pub(super) series: BTreeMap<String, Series>,
+    pub(super) series: SortedMap<String, Series>,
 }
 
 impl Acks {
     fn new() -> Self {
         let name: String = Uuid::new_v4().simple().to_string().chars().take(8).collect();
-        Self { cluster_id: None, name, begun: 0, gone: 0, series: BTreeMap::new() }
+        Self { cluster_id: None, name, begun: 0, gone: 0, series: SortedMap::new() }
     }
 
     /// Returns an unused series name.

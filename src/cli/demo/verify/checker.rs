@@ -1,9 +1,10 @@
 //! Compares the transactions that a broker acknowledged with the records that it still has.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+use crate::engine::{SortedMap, SortedSet};
 
 /// Each transaction writes one record to each of this many partitions.
 pub(super) const PARTS: usize = 3;
@@ -158,13 +159,13 @@ impl fmt::Display for Findings {
 
 /// Checks the records of all partitions. Each partition must be added in order, from its start to its end.
 pub(super) struct Checker {
-    series: BTreeMap<String, (Series, [Coverage; PARTS])>,
+    series: SortedMap<String, (Series, [Coverage; PARTS])>,
     findings: Findings,
 }
 
 impl Checker {
     /// `known` must be a snapshot from before the end offsets were requested.
-    pub(super) fn new(known: BTreeMap<String, Series>) -> Self {
+    pub(super) fn new(known: SortedMap<String, Series>) -> Self {
         let series = known.into_iter().map(|(name, series)| (name, (series, <[Coverage; PARTS]>::default()))).collect();
         Self { series, findings: Findings::default() }
     }
@@ -227,7 +228,7 @@ impl Checker {
 
 /// Splits the numbers up to `top` into ranges whose transactions all have the same status.
 fn ranges(coverages: &[Coverage], answered: u64, top: u64) -> Vec<TxnRange> {
-    let mut cuts = BTreeSet::from([1, answered.saturating_add(1), top.saturating_add(1)]);
+    let mut cuts = SortedSet::from([1, answered.saturating_add(1), top.saturating_add(1)]);
     for coverage in coverages {
         cuts.insert(coverage.expired.saturating_add(1));
         cuts.extend(coverage.missing.iter().flat_map(|(from, to)| [*from, to.saturating_add(1)]));

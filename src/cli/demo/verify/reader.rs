@@ -1,6 +1,5 @@
 //! Reads the whole topic as a `read_committed` consumer and checks its records.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -8,6 +7,7 @@ use tokio::time::Instant;
 use super::checker::{Checker, Findings, PARTS, TxnTag};
 use super::shared::SharedState;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use crate::engine::SortedMap;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The maximum time without progress. The transactions of dead writers time out well before that.
@@ -51,7 +51,7 @@ async fn read(
 ) -> Result<i64, ClientError> {
     let (mut start, mut at, mut moved) = (range.start, range.start, Instant::now());
     while at < range.end {
-        let from = BTreeMap::from([(part.clone(), at)]);
+        let from = SortedMap::from([(part.clone(), at)]);
         let reads = match cluster.read(&from, Isolation::ReadCommitted, FETCH_WAIT).await {
             Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
                 start = cluster.offset(part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;

@@ -1,6 +1,5 @@
 //! The bootstrap addresses and acknowledged commits that the writers and the reader share.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use parking_lot::Mutex;
 use super::acks::Acks;
 use super::checker::{PARTS, Series};
 use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
+use crate::engine::SortedMap;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const TOPIC: &str = "demo-verify";
@@ -110,7 +110,7 @@ impl SharedState {
         }
     }
 
-    pub(super) fn series(&self) -> BTreeMap<String, Series> {
+    pub(super) fn series(&self) -> SortedMap<String, Series> {
         self.acks.lock().series.clone()
     }
 

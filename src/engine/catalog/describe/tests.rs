@@ -1,8 +1,8 @@
 use super::*;
+use crate::engine::SortedMap;
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::tests::{defaults, topic};
 use crate::engine::catalog::{BrokerLevels, Topic};
-use std::collections::BTreeMap;
 
 fn held() -> Catalog {
     let given = [("cleanup.policy", " compact, delete "), ("preallocate", "TRUE"), ("min.cleanable.dirty.ratio", "1")];
@@ -99,9 +99,9 @@ fn topic_entries_follow_a_305_and_a_306() {
 
 #[test]
 fn sources_name_the_level() {
-    let level = |name: &str, value: &str| BTreeMap::from([(name.to_owned(), value.to_owned())]);
+    let level = |name: &str, value: &str| SortedMap::from([(name.to_owned(), value.to_owned())]);
     let levels = BrokerLevels {
-        dynamic: BTreeMap::new(),
+        dynamic: SortedMap::new(),
         dynamic_default: level("log.retention.ms", "60000"),
         configured: level("log.retention.minutes", "2"),
     };
@@ -160,7 +160,7 @@ fn a_broker_reports_the_configs_that_tools_read() {
 
 #[test]
 fn an_unknown_key_is_reported_without_its_value() {
-    let settings = TopicSettings::stored(BTreeMap::from([("message.format.version".to_owned(), "2.8".to_owned())]));
+    let settings = TopicSettings::stored(SortedMap::from([("message.format.version".to_owned(), "2.8".to_owned())]));
     let entries = settings.describe(Some(&owned(&["message.format.version"])), &defaults());
     assert_eq!(entries.len(), 1);
     assert_eq!((&entries[0].value, entries[0].kind), (&ConfigValue::Secret, ConfigType::Unknown), "A-305");

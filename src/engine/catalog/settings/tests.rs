@@ -10,7 +10,7 @@ fn given_over(pairs: &[(&str, &str)], levels: &BrokerLevels) -> Result<TopicSett
     TopicSettings::of(&pairs, levels)
 }
 
-fn configured(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+fn configured(pairs: &[(&str, &str)]) -> SortedMap<String, String> {
     pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect()
 }
 

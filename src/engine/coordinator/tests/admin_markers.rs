@@ -104,7 +104,7 @@ fn pending_markers_are_matched_by_producer_id() {
     }
     let number = bench.add("a", a, &[P], &[]);
     let decision_id =
-        bench.decide_with("a", number, Outcome::Abort, EndCause::Timeout, &BTreeMap::from([(P, Some(10))])).unwrap();
+        bench.decide_with("a", number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))])).unwrap();
     assert_eq!(abort(&bench, a, P), Ok(AdminMarkerAction::InProgress { id: "a".into() }));
     bench.complete(decision_id);
     let next = bench.init("a");

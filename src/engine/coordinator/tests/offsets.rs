@@ -179,7 +179,7 @@ fn a_decision_is_stored_in_one_commit() {
     let a = bench.init("a");
     let number = bench.add("a", a, &[P], &["g"]);
     bench.stage("a", a, "g", (P, 5));
-    let sealed = BTreeMap::from([(P, Some(2))]);
+    let sealed = SortedMap::from([(P, Some(2))]);
     bench
         .coordinator
         .decide(&"a".into(), number, Resolution::classic(Outcome::Commit, EndCause::Client), &sealed, now(1))

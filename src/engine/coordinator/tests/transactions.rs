@@ -92,7 +92,7 @@ fn only_sealed_partitions_get_a_pending_marker() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P, Q], &[]);
-    let sealed = BTreeMap::from([(P, Some(42)), (Q, None)]);
+    let sealed = SortedMap::from([(P, Some(42)), (Q, None)]);
     let decision_id = bench.decide_with("a", number, Outcome::Abort, EndCause::Timeout, &sealed).unwrap();
     let decision = bench.coordinator.pending_markers.get(&decision_id).unwrap().clone();
     assert_eq!(decision.parts.keys().copied().collect::<Vec<_>>(), [P], "a deleted partition needs no marker");
@@ -222,7 +222,7 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("fresh", |bench, _, _| assert!(bench.coordinator.allocate_producer_id() > 0)),
         ("add", |bench, a, _| {
-            let parts = Addition::Parts(BTreeSet::from([Q, PartitionId(2)]));
+            let parts = Addition::Parts(SortedSet::from([Q, PartitionId(2)]));
             bench.coordinator.add_to_txn(TxnClaim { id: &"a".into(), producer: a }, &parts, now(2)).unwrap();
         }),
         ("stage", |bench, a, _| {
@@ -233,12 +233,12 @@ fn a_discarded_step_leaves_nothing() {
             bench.coordinator.commit_offsets(&"h".into(), &no_member(), &[(P, at(1))], None, now(2)).unwrap();
         }),
         ("decide", |bench, _, number| {
-            let sealed = BTreeMap::from([(P, Some(3))]);
+            let sealed = SortedMap::from([(P, Some(3))]);
             let how = Resolution::classic(Outcome::Commit, EndCause::Client);
             bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
         }),
         ("abort", |bench, _, number| {
-            let sealed = BTreeMap::from([(P, Some(3))]);
+            let sealed = SortedMap::from([(P, Some(3))]);
             let how = Resolution::classic(Outcome::Abort, EndCause::Timeout);
             bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
         }),

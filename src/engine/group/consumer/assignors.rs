@@ -2,12 +2,11 @@
 //!
 //! Their result depends only on their input, and applying one to its own result changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::member::{ConsumerMember, Subscribed};
 use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::{CollectBTree, PartitionId};
+use crate::engine::{PartitionId, SortedMap, SortedSet};
 
 /// How many subscriptions `uniform` examines while it looks for partitions to move. It bounds the time that the
 /// coordinator spends on thousands of different subscriptions. The assignment is complete even if it runs out.
@@ -34,7 +33,7 @@ impl Assignor {
     }
 
     /// Returns a target for each of `members`, in their order.
-    pub(super) fn assign(self, members: &[&ConsumerMember], catalog: &Catalog) -> Vec<BTreeSet<PartitionId>> {
+    pub(super) fn assign(self, members: &[&ConsumerMember], catalog: &Catalog) -> Vec<SortedSet<PartitionId>> {
         let demand = Demand::of(members, catalog);
         match self {
             Self::Uniform => Balance::keeping(members, &demand).complete(),
@@ -55,8 +54,8 @@ struct Demand<'a> {
 
 impl<'a> Demand<'a> {
     fn of(members: &[&ConsumerMember], catalog: &'a Catalog) -> Self {
-        let mut numbers: BTreeMap<*const Subscribed, usize> = BTreeMap::new();
-        let mut topics: BTreeMap<&str, (&Topic, Vec<usize>)> = BTreeMap::new();
+        let mut numbers: SortedMap<*const Subscribed, usize> = SortedMap::new();
+        let mut topics: SortedMap<&str, (&Topic, Vec<usize>)> = SortedMap::new();
         let (mut cohorts, mut cohort_of) = (Vec::<Vec<usize>>::new(), Vec::with_capacity(members.len()));
         for (position, member) in members.iter().enumerate() {
             let cohort = *numbers.entry(Arc::as_ptr(&member.subscribed)).or_insert(cohorts.len());
@@ -78,13 +77,13 @@ impl<'a> Demand<'a> {
     }
 }
 
-fn ranges(demand: &Demand<'_>) -> Vec<BTreeSet<PartitionId>> {
-    let mut targets = vec![BTreeSet::new(); demand.cohort_of.len()];
+fn ranges(demand: &Demand<'_>) -> Vec<SortedSet<PartitionId>> {
+    let mut targets = vec![SortedSet::new(); demand.cohort_of.len()];
     for (topic, cohorts) in &demand.topics {
         let (count, subscribers) = (topic.parts.len(), demand.subscribers(cohorts));
         let (each, extra) = (count.checked_div(subscribers).unwrap_or(0), count.checked_rem(subscribers).unwrap_or(0));
         let members = cohorts.iter().filter_map(|cohort| demand.cohorts.get(*cohort));
-        let first: BTreeSet<usize> = members.flat_map(|members| members.iter().take(count)).copied().collect_btree();
+        let first: SortedSet<usize> = members.flat_map(|members| members.iter().take(count)).copied().collect();
         let mut parts = topic.parts.iter();
         for (rank, member) in first.into_iter().enumerate() {
             let range = parts.by_ref().take(each.saturating_add(usize::from(rank < extra)));
@@ -103,11 +102,11 @@ type Load = (usize, usize);
 struct Balance<'a> {
     demand: &'a Demand<'a>,
     /// Each member's partitions, with their topics first.
-    shares: Vec<BTreeSet<(usize, PartitionId)>>,
+    shares: Vec<SortedSet<(usize, PartitionId)>>,
     /// The loads of each cohort's members.
-    loads: Vec<BTreeSet<Load>>,
+    loads: Vec<SortedSet<Load>>,
     /// The partitions that no member has yet, with their topics.
-    free: BTreeMap<PartitionId, usize>,
+    free: SortedMap<PartitionId, usize>,
     budget: usize,
 }
 
@@ -115,16 +114,15 @@ impl<'a> Balance<'a> {
     /// Starts with each member's previous target, as far as the member still subscribes to it.
     fn keeping(members: &[&ConsumerMember], demand: &'a Demand<'a>) -> Self {
         let numbered = demand.topics.iter().enumerate();
-        let mut free: BTreeMap<PartitionId, usize> = numbered
-            .flat_map(|(number, (topic, _))| topic.parts.iter().map(move |part| (*part, number)))
-            .collect_btree();
-        let (mut shares, mut loads) = (Vec::new(), vec![BTreeSet::new(); demand.cohorts.len()]);
+        let mut free: SortedMap<PartitionId, usize> =
+            numbered.flat_map(|(number, (topic, _))| topic.parts.iter().map(move |part| (*part, number))).collect();
+        let (mut shares, mut loads) = (Vec::new(), vec![SortedSet::new(); demand.cohorts.len()]);
         for (position, (member, cohort)) in members.iter().zip(&demand.cohort_of).enumerate() {
             let subscribes =
                 |topic: &usize| demand.topics.get(*topic).is_some_and(|(_, by)| by.binary_search(cohort).is_ok());
             let kept =
                 member.target.iter().filter_map(|part| Some((free.get(part).copied().filter(subscribes)?, *part)));
-            let share: BTreeSet<(usize, PartitionId)> = kept.collect_btree();
+            let share: SortedSet<(usize, PartitionId)> = kept.collect();
             for (_, part) in &share {
                 free.remove(part);
             }
@@ -136,7 +134,7 @@ impl<'a> Balance<'a> {
         Self { demand, shares, loads, free, budget: BALANCING_BUDGET }
     }
 
-    fn complete(mut self) -> Vec<BTreeSet<PartitionId>> {
+    fn complete(mut self) -> Vec<SortedSet<PartitionId>> {
         // Topics with few subscribers go first, so that the others can fill the gaps.
         let choices: Vec<usize> = self.demand.topics.iter().map(|(_, by)| self.demand.subscribers(by)).collect();
         let mut free: Vec<(usize, PartitionId)> = self.free.iter().map(|(part, topic)| (*topic, *part)).collect();
@@ -147,13 +145,13 @@ impl<'a> Balance<'a> {
             }
         }
         while self.even_out() {}
-        self.shares.into_iter().map(|share| share.into_iter().map(|(_, part)| part).collect_btree()).collect()
+        self.shares.into_iter().map(|share| share.into_iter().map(|(_, part)| part).collect()).collect()
     }
 
     /// Moves partitions from the most loaded members to subscribers that have at least two fewer. Each move lowers the
     /// sum of the loads' squares, so this ends. Returns whether it moved any.
     fn even_out(&mut self) -> bool {
-        let mut donors: BTreeSet<Load> = self.loads.iter().flatten().copied().collect_btree();
+        let mut donors: SortedSet<Load> = self.loads.iter().flatten().copied().collect();
         let mut everyone = donors.clone();
         let mut moved = false;
         while let Some((load, donor)) = donors.pop_last() {
@@ -199,7 +197,7 @@ impl<'a> Balance<'a> {
     }
 
     /// Changes a member's share, and keeps `loads` in step.
-    fn change(&mut self, member: usize, change: impl FnOnce(&mut BTreeSet<(usize, PartitionId)>) -> bool) {
+    fn change(&mut self, member: usize, change: impl FnOnce(&mut SortedSet<(usize, PartitionId)>) -> bool) {
         let loads = self.demand.cohort_of.get(member).and_then(|cohort| self.loads.get_mut(*cohort));
         let (Some(share), Some(loads)) = (self.shares.get_mut(member), loads) else { return };
         loads.remove(&(share.len(), member));

@@ -3,7 +3,6 @@
 //! JoinGroup stands for a heartbeat with the member's subscription and partitions, and SyncGroup fetches the result.
 //! The member's generation is its member epoch. REBALANCE_IN_PROGRESS calls it back for its next step.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,7 +17,7 @@ use crate::engine::group::{
     CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
     SyncReply, SyncRequest,
 };
-use crate::engine::{CollectBTree, InstanceId, MemberClaim, MemberId, Refusal, ReplyTo};
+use crate::engine::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo, SortedMap, SortedSet};
 
 impl ConsumerGroup {
     /// Handles JoinGroup. The member is never the leader, so it goes on to SyncGroup at once.
@@ -62,8 +61,8 @@ impl ConsumerGroup {
         let mut draft = self.draft(context);
         let mut left = Vec::new();
         // A request may list very many instance ids, so the members are not searched for each.
-        let holders: BTreeMap<&InstanceId, &MemberId> =
-            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect_btree();
+        let holders: SortedMap<&InstanceId, &MemberId> =
+            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect();
         for entry in leaving {
             let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
             let found = match id.filter(|id| draft.group.members.contains_key(id)) {
@@ -82,11 +81,10 @@ impl ConsumerGroup {
 
     /// Whether all other classic members support one of the protocols, so that the group can become classic again.
     fn shares_protocol(&self, join: &JoinRequest, continued: Option<&MemberId>) -> bool {
-        let mut common: BTreeSet<&str> = join.protocols.iter().map(|(name, _)| name.as_str()).collect_btree();
+        let mut common: SortedSet<&str> = join.protocols.iter().map(|(name, _)| name.as_str()).collect();
         let others = self.members.values().filter(|member| Some(&member.id) != continued);
         for protocols in others.filter_map(|member| member.classic_protocols()) {
-            common =
-                protocols.iter().map(|(name, _)| name.as_str()).filter(|name| common.contains(name)).collect_btree();
+            common = protocols.iter().map(|(name, _)| name.as_str()).filter(|name| common.contains(name)).collect();
         }
         !common.is_empty()
     }

@@ -1,14 +1,12 @@
 //! The subscriptions and assignments that classic consumers embed in JoinGroup and SyncGroup (G-1502). The bytes come
 //! from clients, so no count in them is trusted.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 
 use super::{MAX_NAMES, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::fields::Reader;
-use crate::engine::{PartitionId, TopicName};
+use crate::engine::{PartitionId, SortedSet, TopicName};
 
 /// The newest version of both formats.
 const NEWEST: i16 = 3;
@@ -17,9 +15,9 @@ const NEWEST: i16 = 3;
 const COOPERATIVE_STICKY: &str = "cooperative-sticky";
 
 pub(super) struct EmbeddedSubscription {
-    pub(super) names: BTreeSet<TopicName>,
+    pub(super) names: SortedSet<TopicName>,
     /// What a cooperative consumer keeps consuming while it joins. An eager one has given up everything.
-    pub(super) owned: BTreeSet<PartitionId>,
+    pub(super) owned: SortedSet<PartitionId>,
     pub(super) rack: Option<String>,
 }
 
@@ -31,7 +29,7 @@ pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> 
     let names = (0..count).map(|_| reader.short_text().map(TopicName::from)).collect::<Option<_>>()?;
     user_data(&mut reader)?;
     let has_owned = version >= 1 && !reader.is_empty();
-    let owned = if has_owned { parts(&mut reader, catalog)? } else { BTreeSet::new() };
+    let owned = if has_owned { parts(&mut reader, catalog)? } else { SortedSet::new() };
     let rack = if version >= 3 { reader.i32().and_then(|_generation| reader.short_text()) } else { None };
     Some(EmbeddedSubscription { names, owned, rack: rack.filter(|rack| !rack.is_empty()).map(str::to_owned) })
 }
@@ -42,9 +40,9 @@ pub(super) fn assignment(
     bytes: &[u8],
     protocols: &[(String, Bytes)],
     catalog: &Catalog,
-) -> Option<BTreeSet<PartitionId>> {
+) -> Option<SortedSet<PartitionId>> {
     if bytes.is_empty() {
-        return Some(BTreeSet::new());
+        return Some(SortedSet::new());
     }
     let mut reader = Reader::new(bytes);
     reader.i16()?;
@@ -81,8 +79,8 @@ fn user_data<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
 }
 
 /// Reads topics with their partition numbers, and leaves out those that do not exist.
-fn parts(reader: &mut Reader<'_>, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
-    let mut parts = BTreeSet::new();
+fn parts(reader: &mut Reader<'_>, catalog: &Catalog) -> Option<SortedSet<PartitionId>> {
+    let mut parts = SortedSet::new();
     for _ in 0..reader.count()? {
         let topic = catalog.topic(reader.short_text()?);
         for _ in 0..reader.count()? {

@@ -1,13 +1,12 @@
 //! ConsumerGroupHeartbeat: joins, subscriptions, acknowledgments and leaves (G-512 to G-516, G-525, G-535).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
 use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
-use crate::engine::{CollectBTree, InstanceId, MemberId, PartitionId, Refusal, TopicId, TopicName};
+use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
 
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
@@ -27,7 +26,7 @@ pub struct HeartbeatRequest {
     /// "/" followed by the address, as Kafka's tools display it.
     pub client_host: String,
     pub rebalance_timeout_ms: Option<i32>,
-    pub names: Option<BTreeSet<TopicName>>,
+    pub names: Option<SortedSet<TopicName>>,
     /// An empty pattern ends the subscription by pattern.
     pub pattern: Option<Arc<str>>,
     pub assignor: Option<String>,
@@ -44,7 +43,7 @@ pub struct HeartbeatRequest {
 pub struct MatchedTopics {
     pub pattern: Arc<str>,
     pub revision: u64,
-    pub topics: BTreeSet<TopicName>,
+    pub topics: SortedSet<TopicName>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,9 +123,9 @@ impl HeartbeatRequest {
     }
 
     /// Partitions that no longer exist are left out, so nobody waits for their revocation.
-    fn owned_parts(&self, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
+    fn owned_parts(&self, catalog: &Catalog) -> Option<SortedSet<PartitionId>> {
         let topics = self.owned.as_ref()?.iter().filter_map(|(id, indexes)| Some((catalog.topic_by_id(*id)?, indexes)));
-        Some(topics.flat_map(|(topic, indexes)| indexes.iter().filter_map(|index| topic.part(*index))).collect_btree())
+        Some(topics.flat_map(|(topic, indexes)| indexes.iter().filter_map(|index| topic.part(*index))).collect())
     }
 }
 
@@ -234,7 +233,7 @@ impl Draft<'_> {
     fn check_epoch(
         &self,
         request: &HeartbeatRequest,
-        owned: Option<&BTreeSet<PartitionId>>,
+        owned: Option<&SortedSet<PartitionId>>,
     ) -> Result<Arc<ConsumerMember>, Refusal> {
         let member = self.group.member(&request.member, request.instance.as_ref())?;
         let owns_only_its_own =
@@ -263,7 +262,7 @@ impl Draft<'_> {
             .filter(|presence| presence.viewer.as_ref() == Some(&request.viewer))
             .and_then(|presence| presence.matched_at);
         let fresh = request.matched.as_ref().filter(|matched| Some(&matched.pattern) == pattern.as_ref());
-        let none = BTreeSet::new();
+        let none = SortedSet::new();
         let matched = match (&pattern, fresh) {
             (None, _) => &none,
             (Some(_), Some(fresh)) => {
@@ -286,7 +285,7 @@ impl Draft<'_> {
     /// Gives a match to all members that would find the same, so that a new topic costs a group one match and one
     /// assignment. Returns whether a subscription changed.
     fn share_match(&mut self, fresh: &MatchedTopics, viewer: &Arc<str>) -> bool {
-        let mut renewed: BTreeMap<*const Subscribed, Option<Arc<Subscribed>>> = BTreeMap::new();
+        let mut renewed: SortedMap<*const Subscribed, Option<Arc<Subscribed>>> = SortedMap::new();
         let members = self.group.members.clone();
         for member in members.values().filter(|member| member.subscribed.pattern.as_ref() == Some(&fresh.pattern)) {
             let presence = self.group.presences.get(&member.id);

@@ -1,6 +1,5 @@
 //! A member of a group of the consumer protocol.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,13 +8,13 @@ use super::Assignor;
 use crate::engine::catalog::Catalog;
 use crate::engine::group::Member;
 use crate::engine::group::roster::{member_bytes, names_bytes};
-use crate::engine::{InstanceId, MemberId, PartitionId, TopicId, TopicName};
+use crate::engine::{InstanceId, MemberId, PartitionId, SortedMap, SortedSet, TopicId, TopicName};
 
 /// The epoch of a static member that has left and is expected back (G-535).
 pub(super) const AWAY: i32 = -2;
 
 /// Partitions, each with the member epoch at which the member got it (O-612).
-pub(super) type Held = BTreeMap<PartitionId, i32>;
+pub(super) type Held = SortedMap<PartitionId, i32>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ConsumerMember {
@@ -38,7 +37,7 @@ pub(super) struct ConsumerMember {
     /// What it has been told to give up, and may still be consuming.
     pub(super) revoking: Held,
     /// What it will have at the group epoch.
-    pub(super) target: BTreeSet<PartitionId>,
+    pub(super) target: SortedSet<PartitionId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,10 +55,10 @@ pub(super) enum MemberProtocol {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Subscribed {
     /// The topics need not exist (G-541).
-    pub(super) names: BTreeSet<TopicName>,
+    pub(super) names: SortedSet<TopicName>,
     pub(super) pattern: Option<Arc<str>>,
     /// The topics that match the pattern and that the member may describe (G-542).
-    pub(super) matched: BTreeSet<TopicName>,
+    pub(super) matched: SortedSet<TopicName>,
 }
 
 impl Subscribed {
@@ -89,7 +88,7 @@ impl ConsumerMember {
             previous_epoch: 0,
             assigned: Held::new(),
             revoking: Held::new(),
-            target: BTreeSet::new(),
+            target: SortedSet::new(),
         }
     }
 
@@ -163,7 +162,7 @@ pub struct TopicParts {
 
 /// Groups partitions by topic, in the order of the names. Partitions of deleted topics are left out.
 pub(super) fn by_topic<'a>(parts: impl IntoIterator<Item = &'a PartitionId>, catalog: &Catalog) -> Vec<TopicParts> {
-    let mut topics: BTreeMap<&TopicName, TopicParts> = BTreeMap::new();
+    let mut topics: SortedMap<&TopicName, TopicParts> = SortedMap::new();
     for (topic, index) in parts.into_iter().filter_map(|part| catalog.part(*part)) {
         let empty = || TopicParts { id: topic.id, name: topic.name.clone(), indexes: Vec::new() };
         topics.entry(&topic.name).or_insert_with(empty).indexes.push(index);

@@ -2,7 +2,6 @@
 //!
 //! Generations and epochs are one sequence, so a commit from before a conversion is never taken for a later one.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::liveness::Presence;
@@ -10,7 +9,7 @@ use super::member::{ConsumerMember, MemberProtocol, Subscribed};
 use super::{ConsumerGroup, Draft, HeartbeatError, StepContext, embedded};
 use crate::engine::group::roster::Members;
 use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
-use crate::engine::{CollectBTree, Now, PartitionId, Refusal};
+use crate::engine::{Now, PartitionId, Refusal, SortedSet};
 
 impl<'a> Draft<'a> {
     /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.
@@ -45,7 +44,7 @@ impl<'a> Draft<'a> {
 fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
     let epoch = classic.generation;
     let (mut members, mut claims) = (Vec::new(), Vec::new());
-    let mut taken: BTreeSet<PartitionId> = BTreeSet::new();
+    let mut taken: SortedSet<PartitionId> = SortedSet::new();
     for member in classic.roster.iter() {
         let subscription = embedded::subscription(&member.protocols, context.catalog)?;
         let mut target = embedded::assignment(&member.assignment, &member.protocols, context.catalog)?;
@@ -69,7 +68,7 @@ fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMe
     // During a rebalance, a cooperative consumer keeps consuming partitions that are in no assignment.
     for (member, claimed) in members.iter_mut().zip(claims) {
         member.target.extend(claimed.into_iter().filter(|part| taken.insert(*part)));
-        member.assigned = member.target.iter().map(|part| (*part, epoch)).collect_btree();
+        member.assigned = member.target.iter().map(|part| (*part, epoch)).collect();
     }
     Some(members)
 }
@@ -87,7 +86,7 @@ impl ConsumerGroup {
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
             (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };
-        let members: Members = (0..).zip(self.members.values()).map(classic).collect_btree();
+        let members: Members = (0..).zip(self.members.values()).map(classic).collect();
         let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
         Some(Group::restored(self.classic_row(state), context.now))
     }

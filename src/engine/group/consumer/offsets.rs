@@ -1,12 +1,11 @@
 //! Which client may commit or fetch offsets, and when they expire (O-610, O-612, O-627, O-644, T-245).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::ConsumerGroup;
 use super::member::ConsumerMember;
 use crate::engine::group::OffsetAge;
-use crate::engine::{CollectBTree, MemberClaim, Now, PartitionId, Refusal, TopicName};
+use crate::engine::{MemberClaim, Now, PartitionId, Refusal, SortedSet, TopicName};
 
 impl ConsumerGroup {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit.
@@ -36,10 +35,10 @@ impl ConsumerGroup {
         self.members.get(&claim.member).is_some_and(|member| !member.is_classic())
     }
 
-    pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
-        let mut seen = BTreeSet::new();
+    pub fn subscribed_topics(&self) -> SortedSet<TopicName> {
+        let mut seen = SortedSet::new();
         let distinct = self.members.values().filter(|member| seen.insert(Arc::as_ptr(&member.subscribed)));
-        distinct.flat_map(|member| member.subscribed.topics()).cloned().collect_btree()
+        distinct.flat_map(|member| member.subscribed.topics()).cloned().collect()
     }
 
     /// Whether a committed offset has expired. Unlike in Kafka, an empty group's retention starts when its last member

@@ -1,10 +1,8 @@
 //! Computes the targets, and moves a member toward its own (G-521 to G-533).
 
-use std::collections::BTreeSet;
-
 use super::member::{ConsumerMember, Held};
 use super::{Assignor, ConsumerGroup, Draft};
-use crate::engine::{CollectBTree, MemberId, PartitionId, sort_by_key};
+use crate::engine::{MemberId, PartitionId, SortedSet, sort_by_key};
 use crate::known_bugs::{Bug, is_in};
 
 impl ConsumerGroup {
@@ -15,9 +13,9 @@ impl ConsumerGroup {
     }
 
     /// Returns the partitions of the member's target that it lacks and that no other member holds.
-    pub(super) fn released_to(&self, member: &ConsumerMember) -> BTreeSet<PartitionId> {
-        let mut free: BTreeSet<PartitionId> =
-            member.target.iter().filter(|part| !member.assigned.contains_key(part)).copied().collect_btree();
+    pub(super) fn released_to(&self, member: &ConsumerMember) -> SortedSet<PartitionId> {
+        let mut free: SortedSet<PartitionId> =
+            member.target.iter().filter(|part| !member.assigned.contains_key(part)).copied().collect();
         for other in self.members.values().filter(|other| other.id != member.id) {
             if free.is_empty() {
                 break;
@@ -88,7 +86,7 @@ impl Draft<'_> {
 
     /// Moves a member one step toward its target (G-531, G-532). `owned` is what the member reports. Without it, the
     /// member may still own all that it was given.
-    pub(super) fn reconcile(&mut self, id: &MemberId, owned: Option<&BTreeSet<PartitionId>>) {
+    pub(super) fn reconcile(&mut self, id: &MemberId, owned: Option<&SortedSet<PartitionId>>) {
         let epoch = self.group.epoch;
         let Some(member) = self.group.members.get(id).filter(|member| !member.is_reconciled(epoch)) else { return };
         let mut member = ConsumerMember::clone(member);

@@ -14,7 +14,6 @@
 //! ```
 //! The notation is that of `group/row.rs`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::liveness::Presence;
@@ -25,7 +24,7 @@ use crate::engine::fields::{Reader, Writer};
 use crate::engine::group::row::{protocols, put_protocols};
 use crate::engine::group::{GroupRow, RowState};
 use crate::engine::shared_map::SharedMap;
-use crate::engine::{CollectBTree, InstanceId, MemberId, Now, PartitionId, TopicName};
+use crate::engine::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 0;
@@ -72,14 +71,14 @@ impl ConsumerGroup {
             return None;
         }
         let mut group = Self { empty_since_ms: since_ms, ..Self::new(row.generation, now) };
-        let mut subscriptions: BTreeSet<Arc<Subscribed>> = BTreeSet::new();
+        let mut subscriptions: SortedSet<Arc<Subscribed>> = SortedSet::new();
         for MemberRow(content) in members {
             let Content::Member(member) = content else { continue };
             let mut member = ConsumerMember::clone(member);
             if member.subscribed.pattern.is_some() {
                 // The pattern is matched again at the member's next heartbeat. Until then it keeps its target.
                 let topics = member.target.iter().filter_map(|part| Some(catalog.part(*part)?.0.name.clone()));
-                Arc::make_mut(&mut member.subscribed).matched = topics.collect_btree();
+                Arc::make_mut(&mut member.subscribed).matched = topics.collect();
             }
             member.subscribed = subscriptions.get(&member.subscribed).cloned().unwrap_or(member.subscribed);
             subscriptions.insert(Arc::clone(&member.subscribed));
@@ -161,7 +160,7 @@ fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Op
         subscribed: Arc::new(Subscribed {
             names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
             pattern: reader.optional_text()?.map(Arc::from),
-            matched: BTreeSet::new(),
+            matched: SortedSet::new(),
         }),
         epoch: reader.i32()?,
         previous_epoch: reader.i32()?,

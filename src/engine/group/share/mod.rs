@@ -15,7 +15,6 @@ mod session;
 mod tests;
 mod window;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -25,7 +24,7 @@ use super::roster::{member_bytes, names_bytes};
 use super::{Deadlines, Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::shared_map::SharedMap;
-use crate::engine::{CollectBTree, MemberId, Now, Refusal, TopicId, TopicName};
+use crate::engine::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};
@@ -66,7 +65,7 @@ pub struct ShareMember {
     pub client_id: String,
     pub client_host: String,
     /// The topics need not exist.
-    pub names: Arc<BTreeSet<TopicName>>,
+    pub names: Arc<SortedSet<TopicName>>,
     pub epoch: i32,
     /// The epoch that the member still has if it missed the reply with `epoch`.
     previous_epoch: i32,
@@ -87,7 +86,7 @@ pub struct ShareHeartbeat {
     pub rack: Option<String>,
     pub client_id: String,
     pub client_host: String,
-    pub names: Option<Arc<BTreeSet<TopicName>>>,
+    pub names: Option<Arc<SortedSet<TopicName>>>,
 }
 
 /// What a heartbeat needs to know besides its group.
@@ -246,8 +245,8 @@ impl ShareGroup {
         if self.is_empty() { "Empty" } else { "Stable" }
     }
 
-    pub fn subscribed_topics(&self) -> BTreeSet<TopicName> {
-        self.members().flat_map(|member| member.names.iter()).cloned().collect_btree()
+    pub fn subscribed_topics(&self) -> SortedSet<TopicName> {
+        self.members().flat_map(|member| member.names.iter()).cloned().collect()
     }
 
     /// Describes it in the terms of a classic group. No member owns a partition.
@@ -305,6 +304,6 @@ impl ShareMember {
     }
 }
 
-fn topics<'a>(names: &'a BTreeSet<TopicName>, catalog: &'a Catalog) -> impl Iterator<Item = &'a Arc<Topic>> {
+fn topics<'a>(names: &'a SortedSet<TopicName>, catalog: &'a Catalog) -> impl Iterator<Item = &'a Arc<Topic>> {
     names.iter().filter_map(|name| catalog.topic(name.as_str()))
 }

@@ -1,12 +1,11 @@
 //! Tells the records that a share group may get from the rest of what a ShareFetch has read (G-705).
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::Acquired;
-use crate::engine::Offset;
 use crate::engine::batch::thin::each_record;
 use crate::engine::batch::{Header, RecordsError};
+use crate::engine::{Offset, SortedSet};
 use crate::known_bugs::{Bug, is_in};
 
 /// No group may lock more records than this, so further ranges would be of no use.
@@ -32,7 +31,7 @@ impl Offer {
         aborted: &[(i64, Offset)],
     ) -> Result<Self, RecordsError> {
         let (mut ahead, mut aborting) =
-            (aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable(), BTreeSet::new());
+            (aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable(), SortedSet::new());
         let mut batches = Vec::new();
         for (header, place) in headers(bytes) {
             while let Some((producer_id, _)) = ahead.next_if(|(_, first)| *first <= header.last_offset()) {

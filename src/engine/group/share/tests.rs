@@ -1,15 +1,13 @@
 #![expect(clippy::arithmetic_side_effects, reason = "the numbers of a test are small")]
 
-use std::collections::BTreeMap;
-
 use std::ops::Range;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::engine::Offset;
 use crate::engine::catalog::TopicSettings;
 use crate::engine::group::{GroupConfig, GroupOverrides};
+use crate::engine::{Offset, SortedMap};
 use crate::engine::{PartitionId, TopicId};
 
 const BROKER: GroupConfig = GroupConfig {
@@ -136,7 +134,7 @@ struct Unfinished {
 }
 
 struct Model {
-    records: BTreeMap<Offset, Unfinished>,
+    records: SortedMap<Offset, Unfinished>,
     window: Window,
     now: Now,
 }

@@ -7,19 +7,18 @@
 //!       └───────────────────┘
 //! ```
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{AckBatch, Offer, Verdict};
 use crate::engine::group::GroupSettings;
-use crate::engine::{CollectBTree, MemberId, Now, Offset, Refusal};
+use crate::engine::{MemberId, Now, Offset, Refusal, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
     /// Consecutive records in the same state, by first offset. Each run ends where the next begins.
-    runs: BTreeMap<Offset, RecordState>,
+    runs: SortedMap<Offset, RecordState>,
     end: Offset,
     /// When the window was last stored.
     at_wall_ms: i64,
@@ -122,12 +121,12 @@ struct Taking<'a> {
 /// Views and the stored form.
 impl Window {
     pub fn starting_at(start: Offset) -> Self {
-        Self { runs: BTreeMap::new(), end: start, at_wall_ms: 0 }
+        Self { runs: SortedMap::new(), end: start, at_wall_ms: 0 }
     }
 
     pub fn from_row(row: WindowRow) -> Self {
         let state = |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
-        let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect_btree();
+        let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect();
         let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
         window.tidy();
         window
@@ -169,7 +168,7 @@ impl Window {
     /// Returns the window without the offsets from `end` on.
     #[must_use]
     pub fn cut_at(&self, end: Offset) -> Self {
-        let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect_btree();
+        let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect();
         Self { runs, end: end.min(self.end), ..*self }
     }
 
@@ -383,8 +382,8 @@ impl Window {
     }
 
     fn advance(&mut self) {
-        while let Some(first) = self.runs.first_entry().filter(|first| first.get().is_done()) {
-            first.remove();
+        while self.runs.first_key_value().is_some_and(|(_, first)| first.is_done()) {
+            self.runs.pop_first();
         }
     }
 

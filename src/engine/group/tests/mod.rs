@@ -12,12 +12,10 @@ mod replace;
 mod sync;
 mod table;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 
 use super::*;
-use crate::engine::MemberClaim;
+use crate::engine::{MemberClaim, SortedMap, SortedSet};
 
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
@@ -93,7 +91,7 @@ struct Bench {
     settings: GroupConfig,
     now: Now,
     replies: u64,
-    answers: BTreeMap<ReplyTo, GroupReply>,
+    answers: SortedMap<ReplyTo, GroupReply>,
     /// Whether the last step changed the durable row.
     stored: bool,
     departures: Vec<Departure>,
@@ -103,7 +101,7 @@ impl Bench {
     fn empty() -> Self {
         let now = Now { mono_ms: 1000, wall_ms: 1_700_000_000_000 };
         let (group, settings) = (Group::new(now), settings());
-        Self { group, settings, now, replies: 0, answers: BTreeMap::new(), stored: false, departures: Vec::new() }
+        Self { group, settings, now, replies: 0, answers: SortedMap::new(), stored: false, departures: Vec::new() }
     }
 
     fn reply(&mut self) -> ReplyTo {
@@ -118,8 +116,8 @@ impl Bench {
         // A static member that came back under another id is not gone.
         let replaced = |i: &InstanceId| step.next.roster.holder(i).is_some();
         let left = |m: &&Arc<Member>| !step.next.roster.contains(&m.id) && !m.instance.as_ref().is_some_and(replaced);
-        let gone: BTreeSet<&MemberId> = self.group.roster.iter().filter(left).map(|m| &m.id).collect();
-        let result: BTreeSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
+        let gone: SortedSet<&MemberId> = self.group.roster.iter().filter(left).map(|m| &m.id).collect();
+        let result: SortedSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
         assert_eq!(result, gone, "departures differ from the removed members");
         self.departures.extend(step.departures);
         self.stored = step.row_changed;
@@ -292,13 +290,13 @@ impl Bench {
 
 /// Checks the invariants of every group (V-1202).
 fn check_invariants(group: &Group) {
-    let ids: BTreeSet<MemberId> = group.roster.ids().keys().cloned().collect();
+    let ids: SortedSet<MemberId> = group.roster.ids().keys().cloned().collect();
     assert!(
         group.sessions.len() == ids.len() && ids.iter().all(|id| group.sessions.get(id).is_some()),
         "sessions and members differ"
     );
     assert!(group.pending.iter().all(|(id, _)| !ids.contains(id)), "a pending member");
-    let running: BTreeSet<&MemberId> = group.sessions.iter().map(|(id, _)| id).collect();
+    let running: SortedSet<&MemberId> = group.sessions.iter().map(|(id, _)| id).collect();
     assert!(running.into_iter().eq(ids.iter().filter(|id| !group.is_session_paused(id))), "the paused sessions");
     assert_eq!(Roster::of(&group.roster.shared()), *group.roster, "the roster's indexes");
     let statics = group.roster.iter().filter_map(|m| m.instance.clone().map(|i| (i, m.id.clone())));

@@ -113,7 +113,7 @@ fn many_partitions_of_one_request_are_judged_on_one_state() {
 /// must show the transaction or neither, and every reply must have been true.
 #[test]
 fn an_abort_by_a_tool_never_breaks_atomicity() {
-    let mut met = std::collections::BTreeSet::new();
+    let mut met = crate::engine::SortedSet::new();
     for journal_bytes in JOURNALS {
         for (before, after) in (0..18).flat_map(|before| [1, 2, 3, 5, 8, 13, 99].map(|after| (before, after))) {
             for cut in

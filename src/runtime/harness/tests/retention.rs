@@ -2,14 +2,12 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "any other reply fails the test")]
 
-use std::collections::BTreeSet;
-
 use super::ordering::ready;
 use crate::engine::batch::Header;
 use crate::engine::batch::samples::header;
 use crate::engine::log::Retention;
 use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
+use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::{HarnessOptions, log_config};
 use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
@@ -88,7 +86,7 @@ impl Harness {
     }
 
     /// First offsets of the segments that have files of this kind.
-    pub(super) fn bases(&self, part: PartitionId, wanted: impl Fn(FileKind) -> bool) -> BTreeSet<Offset> {
+    pub(super) fn bases(&self, part: PartitionId, wanted: impl Fn(FileKind) -> bool) -> SortedSet<Offset> {
         let names = self.disk.list(&self.log_dir(part)).unwrap_or_default();
         let named = names.iter().filter_map(|name| parse_file_name(name));
         named.filter(|(_, kind)| wanted(*kind)).map(|(base, _)| base).collect()
@@ -140,7 +138,7 @@ fn nothing_is_deleted_before_the_new_log_start_is_on_disk() {
     assert_eq!((harness.log_start(p), harness.stored_log_start(p)), (10, 10));
     assert!(harness.offsets(p).is_empty());
     harness.run_until_idle();
-    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), BTreeSet::from([10]));
+    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), SortedSet::from([10]));
     harness.check_files(p, "in the end");
     assert_eq!(harness.idempotent(10, p), Ok(10), "and it goes on");
 }
@@ -411,7 +409,7 @@ fn segments_are_unlinked_a_few_at_a_time() {
     assert!(harness.produced(produced).is_ok());
     assert!(harness.bases(p, |kind| kind == FileKind::Log).len() > 10, "and others have their turn in between");
     harness.run_until_idle();
-    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), BTreeSet::from([30]));
+    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), SortedSet::from([30]));
 }
 
 #[test]

@@ -1,13 +1,12 @@
 //! Power cuts, disk errors and topic deletion while the log start moves.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
 use crate::config::Durability;
 use crate::engine::log::segments::FileKind;
-use crate::engine::{Outcome, PartitionId, Refusal, TopicId};
+use crate::engine::{Outcome, PartitionId, Refusal, SortedSet, TopicId};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::store::DbMode;
@@ -37,7 +36,7 @@ fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {
 #[test]
 fn a_crash_between_any_two_steps_loses_nothing_and_damages_nothing() {
     let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..12).map(PowerCut::Seed));
-    let mut moved = BTreeSet::new();
+    let mut moved = SortedSet::new();
     for cut in cuts {
         for steps in 0..9 {
             for extra in [0, usize::MAX] {
@@ -112,7 +111,7 @@ fn repeated_sweeps_move_the_log_start_once() {
     harness.advance(1_000);
     harness.retain(p, ALL_OLD);
     harness.run_until_idle();
-    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), BTreeSet::from([12]));
+    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), SortedSet::from([12]));
     harness.check_files(p, "in the end");
 }
 

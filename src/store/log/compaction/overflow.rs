@@ -3,15 +3,13 @@
 //! The records are numbered from the start of the log. A map keeps each key's latest number, and becomes a sorted run on
 //! disk whenever it is full. Merging the runs then brings the numbers of each key together.
 
-use std::collections::BTreeMap;
-
 use super::pass::PassLimits;
 use super::runs::{KeyEntry, Runs};
 use super::source::Batches;
-use crate::engine::Offset;
 use crate::engine::batch::Header;
 use crate::engine::batch::thin::{KeyId, each_record};
 use crate::engine::compaction::{KeyMap, SieveError, Superseded};
+use crate::engine::{Offset, SortedMap};
 use crate::store::StoreError;
 
 pub(super) struct Overflow {
@@ -23,7 +21,7 @@ pub(super) struct Overflow {
     records: i64,
     pub(super) superseded: Superseded,
     /// The number of each segment's first record, by its base offset.
-    pub(super) firsts: BTreeMap<Offset, i64>,
+    pub(super) firsts: SortedMap<Offset, i64>,
 }
 
 impl Overflow {
@@ -31,7 +29,7 @@ impl Overflow {
     pub(super) fn new(runs: Runs, limits: &PassLimits) -> Self {
         let bit_bytes = limits.map_bytes / 4;
         let map = KeyMap::new(limits.map_bytes.saturating_sub(bit_bytes), limits.seed);
-        Self { map, runs, previous: None, records: 0, superseded: Superseded::new(bit_bytes), firsts: BTreeMap::new() }
+        Self { map, runs, previous: None, records: 0, superseded: Superseded::new(bit_bytes), firsts: SortedMap::new() }
     }
 
     /// Numbers the records of the current batch, and takes in their keys if it `counts`. Returns false, and takes in

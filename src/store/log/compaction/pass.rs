@@ -1,6 +1,5 @@
 //! One pass over a log, in steps that are short enough to stop or to pause between any two.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::output::Output;
@@ -8,13 +7,13 @@ use super::overflow::Overflow;
 use super::runs::Runs;
 use super::source::{AbortedLookup, Batches};
 use super::swap::{Change, Replacement};
-use crate::engine::Offset;
 use crate::engine::batch::Header;
 use crate::engine::batch::thin::each_record;
 use crate::engine::compaction::{
     Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules, Superseded,
 };
 use crate::engine::log::segments::relative;
+use crate::engine::{Offset, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::File;
 use crate::store::log::LogReader;
@@ -63,7 +62,7 @@ pub struct Pass {
     full_at: Option<Offset>,
     has_mapped_again: bool,
     /// See [`Overflow::firsts`].
-    firsts: BTreeMap<Offset, i64>,
+    firsts: SortedMap<Offset, i64>,
     aborted: AbortedLookup,
     sieve: Sieve,
     phase: Phase,
@@ -105,7 +104,7 @@ impl Pass {
         settings: Compaction,
         end: Offset,
         stable: Offset,
-        producers: BTreeMap<i64, LastWrite>,
+        producers: SortedMap<i64, LastWrite>,
         limits: PassLimits,
         now_ms: i64,
     ) -> Self {
@@ -126,7 +125,7 @@ impl Pass {
             rules,
             full_at: None,
             has_mapped_again: false,
-            firsts: BTreeMap::new(),
+            firsts: SortedMap::new(),
             reader,
             settings,
             limits,

@@ -10,7 +10,7 @@ use crate::engine::compaction::Progress;
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{Entry, LeaderEpochs};
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{CollectBTree, Now, Offset};
+use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::read_file;
 use crate::store::log::checkpoint::snapshots;
@@ -98,9 +98,7 @@ fn evidence(location: &LogDir, names: &[String], first: Offset, facts: &LogFacts
     for offset in snapshots(location)? {
         let mut state = Partition::new(0, 0);
         if state.restore(&read_snapshot(location, offset)?, Now::default()).is_ok() {
-            found
-                .snapshots
-                .insert(offset, state.open_transactions().map(|open| (open.producer.id, open)).collect_btree());
+            found.snapshots.insert(offset, state.open_transactions().map(|open| (open.producer.id, open)).collect());
         }
     }
     let counts = read_counts(location)?;

@@ -1,6 +1,5 @@
 //! Decides what goes into each hole of a log.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::files::Files;
@@ -16,7 +15,7 @@ use crate::engine::batch::thin::header_only;
 use crate::engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES};
 use crate::engine::log::scan::{Expected, Tail};
 use crate::engine::log::segments::FileKind;
-use crate::engine::{Offset, Outcome, Producer};
+use crate::engine::{Offset, Outcome, Producer, SortedMap};
 use crate::store::StoreError;
 use crate::store::log::tail::is_unfinished;
 use crate::store::log::window::as_u64;
@@ -399,7 +398,7 @@ impl Planner<'_> {
 
 impl Loss {
     /// Returns the markers with gaps between them. A batch must end at `synced`, the offset of the recovery point.
-    fn encode(&self, files: &Files, markers: &BTreeMap<Offset, (Producer, Outcome)>, synced: Offset) -> Vec<u8> {
+    fn encode(&self, files: &Files, markers: &SortedMap<Offset, (Producer, Outcome)>, synced: Offset) -> Vec<u8> {
         let Self { offsets, hole, .. } = self;
         let wall_ms = hole.before.or(hole.after).map_or(-1, |header| header.max_timestamp);
         let (mut bytes, mut start, mut epoch) = (Vec::new(), offsets.start, 0);

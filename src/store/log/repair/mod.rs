@@ -16,7 +16,6 @@ mod rewrite;
 mod source;
 mod survey;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -25,7 +24,7 @@ use std::sync::Arc;
 use super::segment::{LogDir, path_text};
 use super::{LogFacts, RecoveryPoint};
 use crate::engine::log::segments::{FileKind, file_name};
-use crate::engine::{Offset, Outcome, TopicId};
+use crate::engine::{Offset, Outcome, SortedMap, SortedSet, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use rewrite::Edits;
@@ -42,10 +41,10 @@ pub struct LogState<'a> {
     /// The stored decisions whose markers may be missing here.
     pub decided: Vec<Decided>,
     /// The producers whose open transactions include this log.
-    pub ongoing: BTreeSet<i64>,
+    pub ongoing: SortedSet<i64>,
     /// The outcomes that the operator has named for transactions that nothing else tells of, by their first offset.
     /// `None` says that the transaction did not end among the lost offsets.
-    pub chosen: BTreeMap<Offset, Option<Outcome>>,
+    pub chosen: SortedMap<Offset, Option<Outcome>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -177,12 +176,12 @@ impl LogPlan {
 
 /// Creates the directory of a log if it is missing, and extends the segment at each base offset with zeros to its
 /// length. The journal can then be replayed into the log, and what stays zero is ordinary damage.
-pub fn make_room(disk: &Arc<dyn Disk>, dir: &Path, lengths: &BTreeMap<Offset, u64>) -> Result<(), StoreError> {
+pub fn make_room(disk: &Arc<dyn Disk>, dir: &Path, lengths: &SortedMap<Offset, u64>) -> Result<(), StoreError> {
     rewrite::extend(&LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() }, lengths)
 }
 
 /// Whether the segment at each base offset exists and has at least its length.
-pub fn has_room(disk: &dyn Disk, dir: &Path, lengths: &BTreeMap<Offset, u64>) -> Result<bool, StoreError> {
+pub fn has_room(disk: &dyn Disk, dir: &Path, lengths: &SortedMap<Offset, u64>) -> Result<bool, StoreError> {
     for (base, length) in lengths {
         let path = dir.join(file_name(*base, FileKind::Log));
         match disk.size(&path) {

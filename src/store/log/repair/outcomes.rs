@@ -3,23 +3,22 @@
 //! Without its marker, a transaction would stay open or end as its producer's next one does. So each transaction that
 //! is open before lost offsets needs either proof that it continued, or a marker there with its true outcome.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{Incomplete, LogState};
 use crate::engine::batch::{Header, add_sequence};
 use crate::engine::partition::{Aborted, OpenTransaction};
-use crate::engine::{Offset, Outcome, Producer, sort_by_key};
+use crate::engine::{Offset, Outcome, Producer, SortedMap, sort_by_key};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]
 pub(super) struct Evidence {
     /// The entries of the transaction indexes, by producer id and the offset of the marker.
-    pub(super) aborted: BTreeMap<(i64, Offset), Aborted>,
+    pub(super) aborted: SortedMap<(i64, Offset), Aborted>,
     /// Every abort below this offset has its entry.
     pub(super) listed_end: Offset,
     /// The open transactions in each valid snapshot, by producer id.
-    pub(super) snapshots: BTreeMap<Offset, BTreeMap<i64, OpenTransaction>>,
+    pub(super) snapshots: SortedMap<Offset, SortedMap<i64, OpenTransaction>>,
 }
 
 /// The batches of one producer's transaction that no lost offsets separate.
@@ -62,8 +61,8 @@ pub(super) struct Outcomes<'a> {
     state: &'a LogState<'a>,
     /// The lost offsets that may have had markers, in order.
     losses: Vec<Range<Offset>>,
-    writers: BTreeMap<i64, Writer>,
-    open: BTreeMap<i64, Vec<Stretch>>,
+    writers: SortedMap<i64, Writer>,
+    open: SortedMap<i64, Vec<Stretch>>,
     /// The snapshots below this offset have been compared with `open`.
     snapshots_from: Offset,
     wanted: Vec<Wanted>,
@@ -72,7 +71,7 @@ pub(super) struct Outcomes<'a> {
 
 #[derive(Default)]
 pub(super) struct Settled {
-    pub(super) markers: BTreeMap<Offset, (Producer, Outcome)>,
+    pub(super) markers: SortedMap<Offset, (Producer, Outcome)>,
     pub(super) incomplete: Vec<Incomplete>,
     /// The transactions whose outcome nothing tells, by producer id and first offset.
     pub(super) unknown: Vec<(i64, Offset)>,
@@ -82,7 +81,7 @@ pub(super) struct Settled {
 
 impl<'a> Outcomes<'a> {
     pub(super) fn new(evidence: &'a Evidence, state: &'a LogState<'a>) -> Self {
-        let (losses, writers, open, wanted) = (Vec::new(), BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let (losses, writers, open, wanted) = (Vec::new(), SortedMap::new(), SortedMap::new(), Vec::new());
         Self { evidence, state, losses, writers, open, snapshots_from: 0, wanted, settled: Settled::default() }
     }
 

@@ -1,14 +1,13 @@
 //! Writes repaired segments. A segment may be a hard link of a backup's, so it is replaced and never written in place.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Losses;
-use crate::engine::Offset;
 use crate::engine::log::segments::FileKind;
+use crate::engine::{Offset, SortedMap};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX};
 use crate::store::log::open::{list, sync_parent};
@@ -51,7 +50,7 @@ impl Edits {
         losses: Losses,
     ) -> Result<(), StoreError> {
         let backup = backup.map(|(disk, dir)| LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() });
-        let mut segments: BTreeMap<Offset, Vec<&Edit>> = BTreeMap::new();
+        let mut segments: SortedMap<Offset, Vec<&Edit>> = SortedMap::new();
         for edit in self.0.iter().filter(|edit| losses == Losses::Accept || edit.needs == Losses::Refuse) {
             segments.entry(edit.segment).or_default().push(edit);
         }
@@ -161,7 +160,7 @@ pub(super) fn create_dir(location: &LogDir) -> Result<(), StoreError> {
     }
 }
 
-pub(super) fn extend(location: &LogDir, lengths: &BTreeMap<Offset, u64>) -> Result<(), StoreError> {
+pub(super) fn extend(location: &LogDir, lengths: &SortedMap<Offset, u64>) -> Result<(), StoreError> {
     create_dir(location)?;
     let names = list(location)?;
     for (base, length) in lengths {

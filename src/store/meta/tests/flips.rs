@@ -14,7 +14,7 @@ const JOURNAL_BYTES: u64 = 1 << 20;
 /// A data directory whose files can be put back. They are overwritten in place, or they would count as a copy.
 struct Saved {
     root: tempfile::TempDir,
-    files: BTreeMap<PathBuf, Vec<u8>>,
+    files: SortedMap<PathBuf, Vec<u8>>,
     journal_bytes: u64,
     /// What a startup must find.
     state: String,

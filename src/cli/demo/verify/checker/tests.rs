@@ -21,7 +21,7 @@ fn offset(n: u64) -> i64 {
 fn check(logs: &Logs) -> Findings {
     let series =
         Series { writer: 0, answered: logs.answered, at: [offset(logs.answered); PARTS], finished: logs.finished };
-    let mut checker = Checker::new(BTreeMap::from([("s".to_owned(), series)]));
+    let mut checker = Checker::new(SortedMap::from([("s".to_owned(), series)]));
     for (part, records) in logs.records.iter().enumerate() {
         let start = logs.starts[part];
         for (n, at) in records.iter().filter(|(_, at)| *at >= start) {
@@ -108,7 +108,7 @@ fn findings_match_the_damage() {
 
 #[test]
 fn a_visible_aborted_record_is_reported() {
-    let mut checker = Checker::new(BTreeMap::from([("s".to_owned(), Series::new(0))]));
+    let mut checker = Checker::new(SortedMap::from([("s".to_owned(), Series::new(0))]));
     checker.add(0, 0, 5, &TxnTag { series: "s".to_owned(), n: 1, before: -1, aborted: true });
     checker.add(0, 0, 6, &TxnTag { series: "unknown".to_owned(), n: 1, before: -1, aborted: true });
     let found = checker.finish(&[0; PARTS], &[10; PARTS]);
@@ -120,7 +120,7 @@ fn a_visible_aborted_record_is_reported() {
 fn a_truncated_log_is_reported() {
     let mut series = Series::new(0);
     (series.answered, series.at) = (2, [0, 50, 0]);
-    let found = Checker::new(BTreeMap::from([("s".to_owned(), series)])).finish(&[0; PARTS], &[40; PARTS]);
+    let found = Checker::new(SortedMap::from([("s".to_owned(), series)])).finish(&[0; PARTS], &[40; PARTS]);
     assert!(found.problems[0].contains("the data directory is an older copy"), "{:?}", found.problems);
     assert_eq!(found.to_string(), "2 transactions acknowledged, 2 lost, none twice, none torn");
 }

@@ -8,7 +8,7 @@ use super::*;
 
 /// Members with these subscriptions, of which equal ones are shared as in a group.
 fn members(subscriptions: &[&str]) -> Vec<ConsumerMember> {
-    let mut shared: BTreeMap<&str, Arc<Subscribed>> = BTreeMap::new();
+    let mut shared: SortedMap<&str, Arc<Subscribed>> = SortedMap::new();
     let member = |names: &&'_ str| Subscribed {
         names: names.split_whitespace().map(Into::into).collect(),
         ..Default::default()

@@ -242,7 +242,7 @@ fn a_member_that_revokes_twice_in_one_epoch_cannot_commit_what_it_has_released()
 }
 
 impl Bench {
-    fn commit(&mut self, claim: &MemberClaim, parts: &BTreeSet<PartitionId>) -> Result<(), Refusal> {
+    fn commit(&mut self, claim: &MemberClaim, parts: &SortedSet<PartitionId>) -> Result<(), Refusal> {
         let position = || ConsumerOffset { offset: 1, leader_epoch: -1, metadata: String::new() };
         let offsets: Vec<_> = parts.iter().map(|part| (*part, position())).collect();
         let result = self.state.commit_offsets(&group(), claim, &offsets, None, self.now());

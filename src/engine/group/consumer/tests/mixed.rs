@@ -42,7 +42,7 @@ impl Bench {
     }
 
     fn newcomer(&self, id: &str) -> JoinRequest {
-        self.classic_join("", id, "t", &BTreeSet::new())
+        self.classic_join("", id, "t", &SortedSet::new())
     }
 }
 

@@ -7,8 +7,6 @@ mod members;
 mod mixed;
 mod random;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 
 use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
@@ -20,7 +18,7 @@ use crate::engine::coordinator::{CoordinatorState, Timer};
 use crate::engine::group::{
     AnyGroup, DepartureReason, GroupConfig, GroupReply, GroupRow, JoinRequest, JoinVersion, SyncRequest,
 };
-use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, TopicId};
+use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId};
 
 const SESSION_MS: i32 = 45_000;
 const REBALANCE_MS: i32 = 20_000;
@@ -49,13 +47,13 @@ impl Rng {
 /// A coordinator with the group `g`.
 struct Bench {
     state: CoordinatorState,
-    stored: BTreeMap<RowKey, RowValue>,
+    stored: SortedMap<RowKey, RowValue>,
     ms: i64,
     topics_made: u8,
     /// The rows that the last request wrote or deleted.
     written: usize,
     requests: u64,
-    replies: BTreeMap<ReplyTo, GroupReply>,
+    replies: SortedMap<ReplyTo, GroupReply>,
     departures: Vec<(String, DepartureReason)>,
 }
 
@@ -106,12 +104,12 @@ impl Bench {
     fn new(partitions: i32) -> Self {
         let mut bench = Self {
             state: CoordinatorState::load(LoadedRows::default(), &CONFIG, Now::default()),
-            stored: BTreeMap::new(),
+            stored: SortedMap::new(),
             ms: 0,
             topics_made: 0,
             written: 0,
             requests: 0,
-            replies: BTreeMap::new(),
+            replies: SortedMap::new(),
             departures: Vec::new(),
         };
         bench.create("t", partitions);
@@ -201,16 +199,16 @@ impl Bench {
     }
 
     /// Looks up partitions that are written as "t0 t1".
-    fn parts(&self, words: &str) -> BTreeSet<PartitionId> {
+    fn parts(&self, words: &str) -> SortedSet<PartitionId> {
         let part = |word: &str| self.state.catalog().part_id(&word[..1], word[1..].parse().unwrap()).unwrap();
         words.split_whitespace().map(part).collect()
     }
 
-    fn by_topic(&self, parts: &BTreeSet<PartitionId>) -> Vec<TopicParts> {
+    fn by_topic(&self, parts: &SortedSet<PartitionId>) -> Vec<TopicParts> {
         super::member::by_topic(parts, self.state.catalog())
     }
 
-    fn owning(&self, parts: &BTreeSet<PartitionId>, request: HeartbeatRequest) -> HeartbeatRequest {
+    fn owning(&self, parts: &SortedSet<PartitionId>, request: HeartbeatRequest) -> HeartbeatRequest {
         let owned = self.by_topic(parts).into_iter().map(|topic| (topic.id, topic.indexes));
         HeartbeatRequest { owned: Some(owned.collect()), ..request }
     }
@@ -250,7 +248,7 @@ impl Bench {
     }
 
     /// Checks the member as TxnOffsetCommit does.
-    fn may_stage(&self, claim: &MemberClaim, parts: &BTreeSet<PartitionId>) -> Result<(), Refusal> {
+    fn may_stage(&self, claim: &MemberClaim, parts: &SortedSet<PartitionId>) -> Result<(), Refusal> {
         self.state.groups.get("g").ok_or(Refusal::GroupIdNotFound)?.may_stage(claim, parts.iter().copied())
     }
 
@@ -263,7 +261,7 @@ impl Bench {
     }
 
     /// A JoinGroup with a subscription of version 1. A member without an id gets `fresh`.
-    fn classic_join(&self, member: &str, fresh: &str, names: &str, owned: &BTreeSet<PartitionId>) -> JoinRequest {
+    fn classic_join(&self, member: &str, fresh: &str, names: &str, owned: &SortedSet<PartitionId>) -> JoinRequest {
         let mut metadata = vec![0, 1, 0, 0, 0, u8::try_from(names.split_whitespace().count()).unwrap()];
         for name in names.split_whitespace() {
             metadata.extend([0, u8::try_from(name.len()).unwrap()].into_iter().chain(name.bytes()));
@@ -285,7 +283,7 @@ impl Bench {
         }
     }
 
-    fn assignment(&self, parts: &BTreeSet<PartitionId>) -> Bytes {
+    fn assignment(&self, parts: &SortedSet<PartitionId>) -> Bytes {
         super::embedded::encode_assignment(&self.by_topic(parts), &[])
     }
 

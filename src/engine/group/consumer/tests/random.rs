@@ -34,14 +34,14 @@ struct Client {
     kind: Kind,
     claim: MemberClaim,
     names: &'static str,
-    consuming: BTreeSet<PartitionId>,
+    consuming: SortedSet<PartitionId>,
     /// The last assignment that a client of the consumer protocol got.
-    told: BTreeSet<PartitionId>,
+    told: SortedSet<PartitionId>,
     /// What that client last reported. With `None`, its next heartbeat repeats all fields.
-    reported: Option<BTreeSet<PartitionId>>,
+    reported: Option<SortedSet<PartitionId>>,
     phase: Phase,
     /// The partitions that existed when a classic leader assigned them.
-    led: Option<BTreeSet<PartitionId>>,
+    led: Option<SortedSet<PartitionId>>,
     has_ended: bool,
 }
 
@@ -57,7 +57,7 @@ impl Client {
             Ok(()) => {}
             Err(Refusal::RebalanceInProgress) => self.phase = Phase::Join,
             Err(refusal @ (Refusal::UnknownMemberId | Refusal::IllegalGeneration | Refusal::FencedMemberEpoch)) => {
-                (self.consuming, self.told, self.reported) = (BTreeSet::new(), BTreeSet::new(), None);
+                (self.consuming, self.told, self.reported) = (SortedSet::new(), SortedSet::new(), None);
                 (self.phase, self.claim.generation) = (Phase::Join, 0);
                 if self.is_classic() && refusal == Refusal::UnknownMemberId {
                     self.claim.member = "".into();
@@ -129,7 +129,7 @@ impl Client {
                 joined.refusal.map_or(Ok(()), Err)?;
                 self.led = (joined.leader == joined.member).then(|| all_parts(bench));
                 // A leader that has come back does not know which topics the present assignment was made for.
-                self.led.iter_mut().filter(|_| joined.skip_assignment).for_each(BTreeSet::clear);
+                self.led.iter_mut().filter(|_| joined.skip_assignment).for_each(SortedSet::clear);
                 self.phase = Phase::Sync(lead(&joined, bench));
                 (self.claim.member, self.claim.generation) = (joined.member, joined.generation);
             }
@@ -149,7 +149,7 @@ impl Client {
     }
 
     fn leave(&mut self, bench: &mut Bench) {
-        (self.consuming, self.has_ended) = (BTreeSet::new(), true);
+        (self.consuming, self.has_ended) = (SortedSet::new(), true);
         let MemberClaim { member, instance, .. } = self.claim.clone();
         if self.is_classic() {
             bench.ask(|state, to, now| {
@@ -163,7 +163,7 @@ impl Client {
     }
 }
 
-fn all_parts(bench: &Bench) -> BTreeSet<PartitionId> {
+fn all_parts(bench: &Bench) -> SortedSet<PartitionId> {
     bench.state.catalog().iter().flat_map(|topic| topic.parts.clone()).collect()
 }
 
@@ -172,7 +172,7 @@ fn lead(joined: &JoinReply, bench: &Bench) -> Vec<(MemberId, Bytes)> {
     let catalog = bench.state.catalog();
     let parse = |metadata: &Bytes| embedded::subscription(&[(String::new(), metadata.clone())], catalog).unwrap();
     let subscriptions: Vec<_> = joined.members.iter().map(|member| parse(&member.metadata)).collect();
-    let mut shares = vec![BTreeSet::new(); subscriptions.len()];
+    let mut shares = vec![SortedSet::new(); subscriptions.len()];
     for topic in catalog.iter() {
         let readers: Vec<usize> = (0..shares.len()).filter(|n| subscriptions[*n].names.contains(&topic.name)).collect();
         for (part, reader) in topic.parts.iter().zip(readers.iter().cycle()) {
@@ -199,8 +199,8 @@ impl World {
             kind,
             claim: MemberClaim { instance, ..claim("", 0) },
             names: SUBSCRIPTIONS[self.rng.roll(SUBSCRIPTIONS.len())],
-            consuming: BTreeSet::new(),
-            told: BTreeSet::new(),
+            consuming: SortedSet::new(),
+            told: SortedSet::new(),
             reported: None,
             phase: Phase::Join,
             led: None,

@@ -1,9 +1,9 @@
 //! Repairs of compacted logs, with lists of their gaps and, as earlier releases wrote them, without.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::*;
+use crate::engine::SortedSet;
 use crate::store::disk::Disk;
 use crate::store::log::repair::{self, LogState, Losses, MendKind};
 
@@ -29,7 +29,7 @@ fn compacted(has_lists: bool) -> (Compacted, MemDisk) {
     (log, before)
 }
 
-fn files(disk: &MemDisk, suffix: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+fn files(disk: &MemDisk, suffix: &str) -> SortedMap<PathBuf, Vec<u8>> {
     let paths = names(disk).into_iter().filter(|name| name.ends_with(suffix)).map(|name| Path::new(DIR).join(name));
     paths.map(|path| (path.clone(), disk.content(&path).unwrap())).collect()
 }
@@ -41,7 +41,7 @@ fn repaired(log: &Compacted, disk: &MemDisk, backup: Option<&MemDisk>, case: &st
     let (point, tail, backup) = (log.rig.point, Tail::MayBeTorn, backup.as_ref().map(|backup| (backup, dir)));
     let starts = Incarnations::up_to(log.rig.epoch);
     let facts = LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail, starts: &starts };
-    let (decided, ongoing, chosen) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
+    let (decided, ongoing, chosen) = (Vec::new(), SortedSet::new(), SortedMap::new());
     let state = LogState { topic: TOPIC, facts, is_transactional: true, decided, ongoing, chosen };
     let plan = repair::plan(&disk, dir, &state, backup).unwrap();
     let case = format!("{case}: {:?}", plan.mends);

@@ -12,8 +12,8 @@ fn due() -> Compacted {
     log
 }
 
-fn table(records: &[Seen]) -> BTreeMap<Option<Vec<u8>>, Option<Vec<u8>>> {
-    let mut table: BTreeMap<_, _> = records.iter().map(|seen| (seen.key.clone(), seen.value.clone())).collect();
+fn table(records: &[Seen]) -> SortedMap<Option<Vec<u8>>, Option<Vec<u8>>> {
+    let mut table: SortedMap<_, _> = records.iter().map(|seen| (seen.key.clone(), seen.value.clone())).collect();
     table.retain(|_, value| value.is_some());
     table
 }
