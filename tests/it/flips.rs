@@ -159,6 +159,9 @@ fn play(program: &Path, seed: u64, aim: Aim, story: &mut String) -> Vec<String> 
         *story += &format!(", repair {}", how[0]);
         command(program, &server, &[&["repair", "data"], how].concat());
         server.start_again();
+        if how == ["--give-up"] && place.ends_with("leader-epoch-checkpoint") {
+            ledger.allow_flipped_epoch();
+        }
         ledger.check_repaired(server.address(), usize::from(how == ["--give-up"]));
         assert!(server.page("/readyz").is_some(), "the repaired broker is not ready");
         rows.push(format!("repair {} ends ready", how[0]));

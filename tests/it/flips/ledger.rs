@@ -33,6 +33,8 @@ struct Log {
     batches: BTreeMap<i64, Stored>,
     /// No offset below this one may be assigned again.
     end: i64,
+    /// In how many bits a batch's leader epoch may differ from its original.
+    epoch_bits: u32,
 }
 
 /// The partition, offset, key and value of each record of a transaction.
@@ -147,6 +149,11 @@ impl Ledger {
         if is_right { Outcome::Right } else { Outcome::Error }
     }
 
+    /// Without a backup, a repair cannot always tell whether `leader-epoch-checkpoint` or a batch has the flipped bit.
+    pub(super) fn allow_flipped_epoch(&mut self) {
+        self.logs.iter_mut().for_each(|log| log.epoch_bits = 1);
+    }
+
     /// Everything must work again, and at most `lost_batches` may be missing.
     pub(super) fn check_repaired(&mut self, address: SocketAddr, lost_batches: usize) {
         assert!(self.end_open_txn(address).and(self.check_coordinator(address)).is_some(), "the coordinator refuses");
@@ -251,9 +258,11 @@ impl Log {
             assert_eq!((bytes[16], field(17)), (2, crc32c(&bytes[21..])), "the batch at {}", batch.base_offset);
             let is_old = self.batches.last_key_value().is_some_and(|(_, last)| batch.base_offset <= last.last_offset);
             if is_old && (batch.marker.is_some() || !batch.records.is_empty()) {
-                let fields = |it: &Stored| (it.last_offset, it.leader_epoch, it.producer, it.marker);
-                let original = self.batches.get(&batch.base_offset).map(fields);
-                assert_eq!(Some(fields(&batch)), original, "the batch at {}", batch.base_offset);
+                let fields = |it: &Stored| (it.last_offset, it.producer, it.marker);
+                let original = self.batches.get(&batch.base_offset);
+                assert_eq!(Some(fields(&batch)), original.map(fields), "the batch at {}", batch.base_offset);
+                let bits = (batch.leader_epoch ^ original.unwrap().leader_epoch).count_ones();
+                assert!(bits <= self.epoch_bits, "the leader epoch of the batch at {}", batch.base_offset);
             }
             rest = after;
         }
