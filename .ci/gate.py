@@ -71,12 +71,15 @@ SIMULATOR = "--locked --workspace --bin oncelog-sim --test sim"
 ONE_TEST = "--locked --workspace --test"
 # A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
 BUILT = f'ONCELOG_BINARY="{TARGET}/debug/oncelog"'
-RELEASED = f'ONCELOG_BINARY="{TARGET}/release/oncelog"'
+RELEASE = f'"{TARGET}/release/oncelog"'
+RELEASED = f"ONCELOG_BINARY={RELEASE}"
+BENCH = f'"{TARGET}/debug/bench"'
 SUITE = f"{BUILT} conformance/run"
 DENY = "cargo deny --log-level error check bans licenses sources"
 FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
 # On other systems than Debian, their counterparts must be installed already.
 PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat"
+VALGRIND = ". conformance/lib/install.sh && packages valgrind"
 TOOLS = ("tools",)
 CONSOLE = ("build", "console-units")
 # These tests repeat kills, damage or transactions many times, and take as long as all others together.
@@ -114,6 +117,7 @@ STEPS = [
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
     Step("limits", FULL, 1.5, f"{RELEASED} conformance/run limits", ("build", "release")),
+    Step("budget", FULL, ALONE, f"{VALGRIND} && {BENCH} budget {RELEASE}", ("build", "release")),
     Step("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
     Step("static", FULL, CORES, "packaging/check", TOOLS),
     Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::figures::{figure, heading, spread};
 use crate::load::{Load, Measured, Pace, measure};
-use crate::starts;
+use crate::{counts, starts};
 
 const USUAL: Load = Load { durability: "strict", producers: 16, partitions: 6, pace: Pace::Unthrottled, bulk: None };
 /// Transactions per second and bulk megabytes per second that do not saturate two cores.
@@ -13,8 +13,9 @@ const PACED: (u32, u32) = (1_000, 50);
 
 type Section = (&'static str, fn(&Plan));
 
-const SECTIONS: [Section; 6] = [
+const SECTIONS: [Section; 7] = [
     ("start", |plan| starts::empty(plan.program)),
+    ("counts", |plan| counts::print(plan.program)),
     ("producers", producers),
     ("relaxed", relaxed),
     ("partitions", partitions),

@@ -127,19 +127,16 @@ impl Run<'_> {
 
     fn transact(&self, number: i32) -> Vec<Span> {
         let Load { producers, partitions, pace, .. } = self.load;
-        let (mut client, id) = (self.server.connect(), format!("id-{number}"));
-        let owner = client.owner(&id);
-        let batches = Batches::like(Batch::transactional(owner, 0, 0), RECORDS, partitions);
-        let mut producer = Producer { client, id, owner, batches };
+        let mut producer = Producer::new(self.server, number, partitions);
         for part in (0..partitions).filter(|part| part % producers == number) {
             producer.commit([part, (part + 1) % partitions]);
         }
         self.warm.wait();
-        let (began, mut noise, mut spans) = (now(), Noise::of(number), Vec::new());
+        let (began, mut spans) = (now(), Vec::new());
         for turn in self.turns() {
             pace.wait(began, turn * producers + number);
-            let (first, sent) = (noise.below(partitions), now());
-            producer.commit([first, (first + 1 + noise.below(partitions - 1)) % partitions]);
+            let sent = now();
+            producer.commit_anywhere();
             spans.push((sent, now()));
         }
         spans
@@ -170,14 +167,30 @@ impl Run<'_> {
     }
 }
 
-struct Producer {
+pub(crate) struct Producer {
     client: Client,
     id: String,
     owner: Pid,
     batches: Batches,
+    partitions: i32,
+    noise: Noise,
 }
 
 impl Producer {
+    pub(crate) fn new(server: &Server, number: i32, partitions: i32) -> Self {
+        let (mut client, id) = (server.connect(), format!("id-{number}"));
+        let owner = client.owner(&id);
+        let batches = Batches::like(Batch::transactional(owner, 0, 0), RECORDS, partitions);
+        Self { client, id, owner, batches, partitions, noise: Noise::of(number) }
+    }
+
+    /// Commits to two partitions drawn at random.
+    pub(crate) fn commit_anywhere(&mut self) {
+        let first = self.noise.below(self.partitions);
+        let second = (first + 1 + self.noise.below(self.partitions - 1)) % self.partitions;
+        self.commit([first, second]);
+    }
+
     /// Runs one transaction in three requests, with both batches in one Produce.
     fn commit(&mut self, [first, second]: [i32; 2]) {
         loop {

@@ -1,9 +1,10 @@
 //! Measures the startup time, memory use and transaction speed of a broker process from a client on loopback.
-//! It prints the results and asserts no limits.
+//! It prints the results. Only `budget` asserts limits, and those are on counts.
 //!
 //! usage: bench [PROGRAM]
-//!        bench costs [--only start,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
-//!                                        time, flushes and CPU of a transaction under several loads; about 90 s
+//!        bench costs [--only start,counts,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
+//!                                        time, flushes and CPU of a transaction under several loads; about 2 minutes
+//!        bench budget [PROGRAM]          fails if a transaction needs too many instructions, allocations or writes
 //!        bench recovery [--gigabytes N] [--partitions N] [--transactional PERCENT] [PROGRAM]
 //!                                        fills a directory, kills the broker under load, and measures its restarts
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
@@ -17,6 +18,8 @@
 //!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
+//! The counts and the budget need Valgrind.
+//!
 //! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
 //! `cargo build --release` has built. Directories are created in `TMPDIR`, which should be on a real disk.
 
@@ -27,6 +30,7 @@ mod abuse;
 mod compaction;
 mod console;
 mod costs;
+mod counts;
 mod figures;
 mod fill;
 mod growth;
@@ -79,6 +83,7 @@ fn main() {
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
         Some(Mode::Costs) => return costs::run(&costs::Plan { program: &program, rounds, time }, only.as_deref()),
+        Some(Mode::Budget) => return counts::check(&program),
         Some(Mode::Recovery) => return recovery::run(&program, fill),
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
         Some(Mode::Console) => return console::run(&program, rounds),
@@ -102,6 +107,7 @@ fn main() {
 #[derive(Debug, Clone, Copy)]
 enum Mode {
     Costs,
+    Budget,
     Recovery,
     RecoveryIds,
     Console,
@@ -117,6 +123,7 @@ impl Mode {
     fn of(word: &str) -> Option<Self> {
         match word {
             "costs" => Some(Self::Costs),
+            "budget" => Some(Self::Budget),
             "recovery" => Some(Self::Recovery),
             "recovery-ids" => Some(Self::RecoveryIds),
             "console" => Some(Self::Console),

@@ -122,6 +122,8 @@ def offline(stage: Stage) -> None:
         service.kill()
         shutil.copytree(service.data, copy, dirs_exist_ok=True)
         damage(log(service.data, TOPIC))
+        # After a mere kill, the damage would be found only at the partition's first use.
+        (service.data / "this-boot").unlink()
         service.spawn()
 
     decay()

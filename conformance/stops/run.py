@@ -90,15 +90,20 @@ class Run:
             broker.inject("hold-markers")
         # Gives the background transactions time to hit the faults.
         time.sleep(0.3)
-        broker.kill()
+        self.lose_power()
         if self.recovery_s == 0.0:
             began = time.monotonic()
             broker.start()
             self.recovery_s = time.monotonic() - began
-            broker.kill()
+            self.lose_power()
+
+    def lose_power(self) -> None:
+        """Kills the broker, and has its next startup scan the logs as after a power cut."""
+        self.broker.kill()
+        (self.broker.data / "this-boot").unlink()
 
     def write(self, message: pathlib.Path, count: int) -> None:
-        """Writes one transaction to most partitions, because startup opens only partitions that had one."""
+        """Writes one transaction to most partitions, because startup scans only partitions that had one."""
         settings = ["-X", "transactional.id=bulk", "-X", "sticky.partitioning.linger.ms=0", "-X", "batch.num.messages=1"]
         command = ["kcat", "-q", "-b", self.broker.address, "-t", "bulk", "-P", *settings, *[str(message)] * count]
         # It waits for a few seconds only, which may be too short on a busy machine.

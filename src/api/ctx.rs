@@ -24,6 +24,9 @@ use crate::wire::{Api, codes};
 /// The pause between the requests of a consumer for whose wait there is no memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The responses of a usual transaction fit into this, so their buffers need not grow.
+const SHORT_RESPONSE_BYTES: usize = 256;
+
 /// What a handler returns. It ends early with `?` if its request cannot be decoded.
 pub(super) type HandlerResult = Result<Handled, Close>;
 
@@ -173,7 +176,7 @@ impl Call {
     }
 
     pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
-        let mut body = BytesMut::new();
+        let mut body = BytesMut::with_capacity(SHORT_RESPONSE_BYTES);
         message.encode(&mut body, self.version).map_err(|error| unencodable(&error))?;
         Ok(Handled::Response(vec![body.freeze()]))
     }

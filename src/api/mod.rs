@@ -82,6 +82,7 @@ use ctx::{Close, HandlerResult};
 use service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use traces::Traces;
 
+use crate::runtime::rounds::Rounds;
 use crate::wire::Api;
 
 /// Serves every API that the version table lists.
@@ -119,6 +120,10 @@ impl Service for Handlers {
     fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
         Box::pin(async move { produce::refuse_long(&ctx, &call).unwrap_or_else(Handled::from) })
+    }
+
+    fn rounds(&self) -> Option<&Arc<Rounds>> {
+        Some(&self.ctx.broker.router().rounds)
     }
 
     fn has_memory_waiters(&self) -> bool {

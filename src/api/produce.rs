@@ -52,7 +52,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let throttle_ms = throttle::produce(ctx, call);
     let (interest, presence) = (&Interest::of(ctx, call), &call.peer.state.presence);
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
-    let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
+    let takes_long = validated.iter().any(Validated::is_unfinished);
     let adds = implicit_add::is_needed(ctx, call, &request, &validated);
     let prepare = move |has_queued: bool| async move {
         if has_queued {
@@ -158,6 +158,12 @@ enum Validated {
     Unfinished(Box<PartitionRecords>),
 }
 
+impl Validated {
+    fn is_unfinished(&self) -> bool {
+        matches!(self, Self::Unfinished(_))
+    }
+}
+
 /// The error fields of one partition in the response (T-318).
 struct ProduceError {
     refusal: Refusal,
@@ -197,7 +203,7 @@ impl<'a> Validator<'a> {
             catalog: ctx.broker.catalog(),
             id: request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str())),
             acks: request.acks,
-            now_wall_ms: ctx.broker.clock().now().wall_ms,
+            now_wall_ms: ctx.broker.clock().wall_ms(),
         }
     }
 
@@ -218,7 +224,9 @@ impl<'a> Validator<'a> {
         }
         let repeated = self.repeated(request, rights);
         // All batches of the request share this decompression limit.
-        let mut inline_budget = CodecBudget::INLINE;
+        let seat = &self.call.peer.state.seat;
+        let whole_budget = if seat.is_in_round() { CodecBudget::BRIEF } else { CodecBudget::INLINE };
+        let mut inline_budget = whole_budget;
         let mut validated = Vec::with_capacity(partitions().count());
         for data in &request.topic_data {
             let topic = match self.find(data, rights) {
@@ -238,6 +246,10 @@ impl<'a> Validator<'a> {
                     }
                 }));
             }
+        }
+        let decompressed = whole_budget.output_bytes.saturating_sub(inline_budget.output_bytes);
+        if decompressed > CodecBudget::BRIEF.output_bytes || validated.iter().any(Validated::is_unfinished) {
+            seat.avoid_rounds();
         }
         validated
     }

@@ -7,6 +7,7 @@ use crate::config::ListenerName;
 use crate::engine::access::Principal;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::log_reads::Transfer;
+use crate::runtime::rounds::{Rounds, Seat};
 use crate::runtime::share_groups::SessionsGuard;
 use crate::wire::Api;
 use crate::wire::fetch_response::Payload;
@@ -49,6 +50,7 @@ pub struct Peer {
 pub struct ConnectionState {
     pub mute: Mute,
     pub presence: Presence,
+    pub seat: Arc<Seat>,
     /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
     pub lease: Mutex<Weak<Lease>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
@@ -127,6 +129,11 @@ pub trait Service: Send + Sync + 'static {
 
     /// Refuses an oversized Produce request whose records [`crate::wire::skim`] has discarded.
     fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
+
+    /// The rounds that run connections with small requests. Without them, each runs on its own task.
+    fn rounds(&self) -> Option<&Arc<Rounds>> {
+        None
+    }
 
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
@@ -14,11 +15,24 @@ pub struct Clock(ClockSource);
 
 #[derive(Clone, Debug)]
 enum ClockSource {
-    /// Monotonic time counts from `start`.
-    System {
-        start: Instant,
-    },
+    System(Arc<System>),
     Manual(Arc<Manual>),
+}
+
+#[derive(Debug)]
+struct System {
+    /// Monotonic time counts from here.
+    start: Instant,
+    /// The latest monotonic time that any thread has read.
+    latest_us: AtomicU64,
+}
+
+impl System {
+    fn elapsed(&self) -> Duration {
+        let elapsed = self.start.elapsed();
+        self.latest_us.fetch_max(u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        elapsed
+    }
 }
 
 struct Manual {
@@ -30,7 +44,7 @@ impl Clock {
     /// Returns the system clocks. Monotonic time starts at 0 with this call, so call it once and clone the result.
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn system() -> Self {
-        Self(ClockSource::System { start: Instant::now() })
+        Self(ClockSource::System(Arc::new(System { start: Instant::now(), latest_us: AtomicU64::new(0) })))
     }
 
     /// Returns a test clock that starts at monotonic time 0 and moves only by `advance` and `set_wall`.
@@ -39,22 +53,27 @@ impl Clock {
         Self(ClockSource::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
     }
 
-    /// Reads both clocks. A wall time before 1970 reads as 0.
-    #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
+    /// Reads both clocks.
     pub fn now(&self) -> Now {
         match &self.0 {
-            ClockSource::System { start } => {
-                let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                Now { mono_ms: whole_ms(start.elapsed()), wall_ms: whole_ms(wall) }
-            }
+            ClockSource::System(_) => Now { wall_ms: self.wall_ms(), mono_ms: self.mono_ms() },
             ClockSource::Manual(manual) => *manual.now.lock(),
+        }
+    }
+
+    /// Reads only the wall clock. A time before 1970 reads as 0.
+    #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
+    pub fn wall_ms(&self) -> i64 {
+        match &self.0 {
+            ClockSource::System(_) => whole_ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()),
+            ClockSource::Manual(manual) => manual.now.lock().wall_ms,
         }
     }
 
     /// Reads only the monotonic clock.
     pub fn mono_ms(&self) -> i64 {
         match &self.0 {
-            ClockSource::System { start } => whole_ms(start.elapsed()),
+            ClockSource::System(system) => whole_ms(system.elapsed()),
             ClockSource::Manual(manual) => manual.now.lock().mono_ms,
         }
     }
@@ -62,8 +81,17 @@ impl Clock {
     /// Returns monotonic time at full resolution. Use it for measurements, never for decisions.
     pub fn exact(&self) -> Duration {
         match &self.0 {
-            ClockSource::System { start } => start.elapsed(),
+            ClockSource::System(system) => system.elapsed(),
             ClockSource::Manual(manual) => Duration::from_millis(u64::try_from(manual.now.lock().mono_ms).unwrap_or(0)),
+        }
+    }
+
+    /// Returns the latest monotonic time that was read, without reading the clock. During a turn, that is no earlier than
+    /// the turn's own time.
+    pub fn latest(&self) -> Duration {
+        match &self.0 {
+            ClockSource::System(system) => Duration::from_micros(system.latest_us.load(Ordering::Relaxed)),
+            ClockSource::Manual(_) => self.exact(),
         }
     }
 
@@ -72,7 +100,7 @@ impl Clock {
     /// A manual clock returns `None`. The caller must then sleep until its [`Clock::subscribe`] callback wakes it.
     pub fn sleep_until(&self, deadline_ms: i64) -> Option<Duration> {
         match &self.0 {
-            ClockSource::System { .. } => {
+            ClockSource::System(_) => {
                 let left_ms = deadline_ms.saturating_sub(self.mono_ms());
                 Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or(0)))
             }
@@ -84,7 +112,7 @@ impl Clock {
     /// calls it; see [`Clock::sleep_until`].
     pub fn subscribe(&self, watcher: Box<dyn Fn() + Send + Sync>) {
         match &self.0 {
-            ClockSource::System { .. } => drop(watcher),
+            ClockSource::System(_) => drop(watcher),
             ClockSource::Manual(manual) => manual.watchers.lock().push(Arc::from(watcher)),
         }
     }
@@ -104,7 +132,7 @@ impl Clock {
 
     fn moved(&self, next: impl FnOnce(Now) -> Now) {
         match &self.0 {
-            ClockSource::System { .. } => {}
+            ClockSource::System(_) => {}
             ClockSource::Manual(manual) => {
                 {
                     let mut now = manual.now.lock();

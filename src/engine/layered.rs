@@ -27,6 +27,8 @@ impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
     }
 }
 
+pub type OnChange<'a, K, V> = dyn FnMut(K, Option<V>, Option<&V>) + 'a;
+
 #[derive(Debug)]
 pub struct RowChange<K, V> {
     pub key: K,
@@ -41,7 +43,8 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     where
         K: Borrow<Q>,
     {
-        match self.uncommitted.get(key) {
+        // Most tables are unchanged in most turns.
+        match if self.uncommitted.is_empty() { None } else { self.uncommitted.get(key) } {
             Some(row) => row.as_ref(),
             None => self.base.get(key),
         }
@@ -114,24 +117,40 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         self.base.is_empty()
     }
 
-    /// Merges the upper layer into the base and returns the changes.
+    /// Merges the upper layer into the base.
     #[inline]
-    pub fn commit(&mut self) -> Vec<RowChange<K, V>> {
-        // Most tables are unchanged in most turns.
-        if self.uncommitted.is_empty() { Vec::new() } else { self.merge() }
+    pub fn commit(&mut self) {
+        self.commit_with(&mut |_, _, _| {});
     }
 
-    fn merge(&mut self) -> Vec<RowChange<K, V>> {
-        let mut changes = Vec::with_capacity(self.uncommitted.len());
-        for (key, row) in std::mem::take(&mut self.uncommitted) {
-            let exists = row.is_some();
-            let before = match row {
-                Some(row) => self.base.insert(key.clone(), row),
-                None => self.base.remove(&key),
-            };
-            changes.push(RowChange { key, before, exists });
+    /// Like [`commit`](Self::commit), and passes each changed row's key, old value and new value to `changed`.
+    #[inline]
+    pub fn commit_with(&mut self, changed: &mut OnChange<'_, K, V>) {
+        if !self.uncommitted.is_empty() {
+            self.merge(changed);
         }
+    }
+
+    /// Like [`commit`](Self::commit), and returns the changes.
+    #[inline]
+    pub fn commit_changes(&mut self) -> Vec<RowChange<K, V>> {
+        let mut changes = Vec::new();
+        self.commit_with(&mut |key, before, after| changes.push(RowChange { key, before, exists: after.is_some() }));
         changes
+    }
+
+    fn merge(&mut self, changed: &mut OnChange<'_, K, V>) {
+        for (key, row) in self.uncommitted.drain() {
+            let Some(row) = row else {
+                let before = self.base.remove(&key);
+                changed(key, before, None);
+                continue;
+            };
+            match self.base.entry(key.clone()) {
+                Entry::Occupied(stored) => changed(key, Some(std::mem::replace(stored, row)), Some(stored)),
+                Entry::Vacant(entry) => changed(key, None, Some(entry.insert(row))),
+            }
+        }
     }
 
     pub fn discard(&mut self) {

@@ -29,6 +29,7 @@ mod damage;
 mod groups;
 mod labels;
 mod requests;
+mod rounds;
 mod security;
 mod series;
 mod storage;
@@ -60,6 +61,7 @@ use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
 use requests::Requests;
+use rounds::Rounds;
 use security::Security;
 use series::{Counters, Gauges, Registrar};
 use storage::Storage;
@@ -88,6 +90,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 ///
 /// - `transactions.rs`: transactions, markers, producers and fencing
 /// - `requests.rs`: request counts, latency, errors and throttling
+/// - `rounds.rs`: how often the owners run
 /// - `storage.rs`: logs, the journal, fsync and disk space
 /// - `compaction.rs`: log compaction
 /// - `damage.rs`: the scrub and damaged partitions
@@ -116,6 +119,7 @@ pub struct Metrics {
     partitions: IntGauge,
     groups: Groups,
     fetches: Fetches,
+    rounds: Rounds,
     storage: Storage,
     compaction: Compaction,
     damage: Damage,
@@ -163,6 +167,7 @@ impl Metrics {
             partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&registrar, dropped)?,
             fetches: Fetches::new(&registrar)?,
+            rounds: Rounds::new(&registrar)?,
             storage: Storage::new(&registrar)?,
             compaction: Compaction::new(&registrar)?,
             damage: Damage::new(&registrar)?,

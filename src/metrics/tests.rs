@@ -110,6 +110,9 @@ fn each_event_updates_its_series() {
             "oncelog_share_deliveries_total{outcome=\"exhausted\"}",
         ),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
+        (Metrics::round_ran, "oncelog_rounds_total"),
+        (Metrics::round_stalled, "oncelog_round_stalls_total"),
+        (Metrics::coordinator_turned, "oncelog_coordinator_turns_total"),
         (
             |m| m.sequence_error(SequenceError::Concurrent),
             "oncelog_producer_sequence_errors_total{error=\"concurrent\"}",

@@ -30,9 +30,12 @@ impl Activity {
         Self { opened: Instant::now(), last_ms: AtomicU64::new(0) }
     }
 
-    pub(super) fn touch(&self) {
-        let since = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
+    /// Returns the time, so that the caller need not read the clock again.
+    pub(super) fn touch(&self) -> Instant {
+        let now = Instant::now();
+        let since = u64::try_from(now.duration_since(self.opened).as_millis()).unwrap_or(u64::MAX);
         self.last_ms.store(since, Ordering::Relaxed);
+        now
     }
 
     /// Resolves when the connection has been idle for `limit`.
@@ -130,8 +133,8 @@ impl Wake for PartWaker {
 /// Returns the output of the first future to complete. It polls only those that were woken, in order, and does so again at
 /// once if they have woken each other.
 ///
-/// The two halves of a connection wake each other twice for every request. Tokio treats that as a yield, so it queues
-/// the task and wakes another worker thread to steal it, which costs more than most requests.
+/// The two halves of a connection wake each other twice for every request. Each time would otherwise take another round,
+/// or make Tokio wake a second worker thread.
 async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> T {
     let woken = Arc::new(Mutex::new(Woken { parts: u8::MAX, task: None }));
     let wakers = [1, 2, 4].map(|bit| (bit, Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit)))));

@@ -64,6 +64,13 @@ impl Network {
         })
     }
 
+    /// Has the thread of the rounds wait for the socket.
+    fn register(&self, stream: TcpStream) -> io::Result<TcpStream> {
+        let Some(runtime) = self.service.rounds().and_then(|rounds| rounds.runtime()) else { return Ok(stream) };
+        let (stream, _context) = (stream.into_std()?, runtime.enter());
+        TcpStream::from_std(stream)
+    }
+
     /// Waits for one of the `net.max_connections` permits. The semaphore is never closed.
     pub(super) async fn connection_permit(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
         if self.connection_permits.available_permits() == 0 {
@@ -125,12 +132,10 @@ pub async fn serve(
         match accepted {
             Ok(accepted) => {
                 pause = SHORTEST_PAUSE;
-                connections.spawn(serve_connection(
-                    accepted,
-                    Arc::clone(&security),
-                    Arc::clone(&net),
-                    shutdown.clone(),
-                ));
+                let seat = Arc::clone(&accepted.peer.state.seat);
+                let work = serve_connection(accepted, Arc::clone(&security), Arc::clone(&net), shutdown.clone());
+                let work = Box::pin(work);
+                connections.spawn(net.service.rounds().cloned().unwrap_or_default().serve(seat, work));
             }
             Err(error) => {
                 net.log.accept_failed(name.as_str(), &error);
@@ -183,6 +188,7 @@ async fn accept(
 ) -> io::Result<AcceptedConnection> {
     loop {
         let (stream, address) = listener.accept().await?;
+        let stream = net.register(stream)?;
         let (peer, limit) = (net.peer(&stream, address, name), net.limits.config.max_connections_per_ip);
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);

@@ -8,7 +8,7 @@ use super::session::SaslSession;
 use crate::api::lease::is_leased;
 use crate::api::presence::Presence;
 use crate::api::service::{Incoming, Peer};
-use crate::runtime::futures::noting_wait;
+use crate::runtime::futures::{noting_wait, within};
 use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
 use crate::wire::{Api, Malformed, Order, guard, header, unacked};
@@ -16,8 +16,10 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
 use std::mem::take;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::time::Instant;
 
 /// The size of the read-ahead buffer. It lets one read fetch many small frames, and lets the reader see the end of the
 /// stream while a request is waiting.
@@ -26,12 +28,17 @@ const READ_AHEAD_BYTES: usize = 8 << 10;
 /// The length, API key and version, which are enough to classify a frame.
 const PREFIX_BYTES: usize = LENGTH_BYTES + 4;
 
+/// The longest request that is handled in a round.
+const LIGHT_FRAME_BYTES: usize = 64 << 10;
+
 /// A request that may start now.
 pub(super) struct ReadyRequest {
     pub(super) action: FrameAction,
     pub(super) frame_bytes: usize,
     /// Whether it had to wait for earlier requests, a throttle time or memory.
     pub(super) has_waited: bool,
+    /// When it became ready.
+    pub(super) since: Instant,
     /// Released when the response is written, which lets later requests start.
     pub(super) permit: OwnedSemaphorePermit,
 }
@@ -59,6 +66,12 @@ fn is_unacked(request: &Incoming) -> bool {
     request.api == Api::Produce && unacked::is_body(request.version, &request.body)
 }
 
+/// Whether a request is short work that gains from sharing a commit or a write with others.
+fn is_light(api: Api, length: usize) -> bool {
+    let writes = [Api::Produce, Api::AddPartitionsToTxn, Api::AddOffsetsToTxn, Api::TxnOffsetCommit, Api::EndTxn];
+    length <= LIGHT_FRAME_BYTES && writes.contains(&api)
+}
+
 /// Reads requests until the connection closes, and passes each one on when it may start.
 ///
 /// A fair semaphore with `max_ahead` permits keeps the order. A Produce takes one permit, so several can be pipelined.
@@ -72,7 +85,8 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     ready: mpsc::Sender<ReadyRequest>,
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
-    let permits = Arc::new(Semaphore::new(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1)));
+    let max_ahead = usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1);
+    let permits = Arc::new(Semaphore::new(max_ahead));
     let mut is_last_unacked = false;
     peer.state.presence.set_aborts_before(net.service.abort_count());
     let mut stopping = std::pin::pin!(stopped(&mut shutdown));
@@ -84,6 +98,12 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
         };
         let served = async {
             let (length, kind, permit) = next?;
+            if !is_light(kind.api(), length) {
+                peer.state.seat.leave_rounds().await;
+            } else if permits.available_permits() + permit.num_permits() == max_ahead {
+                // No earlier request is left, which might be a heavy one that has not started.
+                peer.state.seat.join_rounds();
+            }
             if let Some(session) = &session {
                 session.admit(kind.api(), length)?;
             }
@@ -97,10 +117,10 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 (action, _) => (action, None),
             };
             is_last_unacked = action.is_unacked();
-            ready
-                .send(ReadyRequest { action, frame_bytes: length, has_waited: take(&mut reader.has_waited), permit })
-                .await
-                .map_err(|_| CloseReason::ClientClosed)?;
+            let has_waited = take(&mut reader.has_waited);
+            let since = if has_waited { Instant::now() } else { reader.read_at };
+            let request = ReadyRequest { action, frame_bytes: length, has_waited, since, permit };
+            ready.send(request).await.map_err(|_| CloseReason::ClientClosed)?;
             denial.map_or(Ok(()), |denial| Err(CloseReason::Denied(denial)))
         };
         if let Err(reason) = served.await {
@@ -156,11 +176,12 @@ async fn read_request<R: AsyncRead + Unpin>(
     length: usize,
     kind: FrameKind,
 ) -> Result<FrameAction, CloseReason> {
-    let queued_at = tokio::time::Instant::now();
     let is_long = matches!(kind, FrameKind::LongProduce(_));
     let capacity = if is_long { KEPT_BYTES } else { length };
-    let memory = reader.while_connected(net.budget.frame(capacity), None).await?;
-    net.observer.queued(queued_at.elapsed());
+    let queued_at = if reader.has_waited { Instant::now() } else { reader.read_at };
+    let (memory, has_queued) = noting_wait(reader.while_connected(net.budget.frame(capacity), None)).await;
+    let memory = memory?;
+    net.observer.queued(if has_queued { queued_at.elapsed() } else { Duration::ZERO });
     let time = net.limits.frame_time(length);
     let max_bytes = net.limits.frame.max_bytes;
     let reading = async {
@@ -169,10 +190,7 @@ async fn read_request<R: AsyncRead + Unpin>(
             FrameKind::Request(..) | FrameKind::UnknownApiVersions => reader.frame(length).await,
         }
     };
-    let bytes = match tokio::time::timeout(time, reading).await {
-        Ok(read) => read?,
-        Err(_late) => return Err(CloseReason::SlowFrame(time)),
-    };
+    let bytes = within(|| Instant::now() + time, reading).await.ok_or(CloseReason::SlowFrame(time))??;
     let (frame, unbound) =
         if is_leased(kind.api()) { (bytes.freeze(), Some(memory)) } else { (memory.bind(bytes), None) };
     let (api, version) = match kind {
@@ -232,11 +250,13 @@ pub(super) struct FrameReader<'a, R> {
     presence: &'a Presence,
     /// Whether the frame that is being read has waited.
     has_waited: bool,
+    /// When bytes were last read.
+    read_at: Instant,
 }
 
 impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a Presence) -> Self {
-        Self { stream, ahead: BytesMut::new(), activity, presence, has_waited: false }
+        Self { stream, ahead: BytesMut::new(), activity, presence, has_waited: false, read_at: Instant::now() }
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.
@@ -244,7 +264,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         let capacity = READ_AHEAD_BYTES.saturating_sub(self.ahead.len());
         self.ahead.reserve(capacity);
         let read = self.stream.read_buf(&mut (&mut self.ahead).limit(capacity)).await;
-        self.activity.touch();
+        self.read_at = self.activity.touch();
         match read {
             Ok(0) => Err(CloseReason::ClientClosed),
             Ok(_) => Ok(()),
@@ -282,7 +302,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
 
     /// Waits out a throttle time (V-161). A close ends the wait. No client escapes its quota by much that way, because
     /// only what is in the read-ahead buffer can still be stored.
-    async fn stay_muted(&mut self, until: tokio::time::Instant) -> Result<(), CloseReason> {
+    async fn stay_muted(&mut self, until: Instant) -> Result<(), CloseReason> {
         match tokio::time::timeout_at(until, self.disconnected()).await {
             Err(_) => Ok(()),
             Ok(reason) => self.outlive(reason, None),
@@ -339,7 +359,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         while frame.len() < length {
             let missing = length.saturating_sub(frame.len());
             let read = self.stream.read_buf(&mut (&mut frame).limit(missing)).await;
-            self.activity.touch();
+            self.read_at = self.activity.touch();
             match read {
                 Ok(0) => return Err(CloseReason::ClientClosed),
                 Ok(_) => {}

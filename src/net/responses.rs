@@ -10,7 +10,7 @@ use super::listener::Network;
 use super::requests::{FrameAction, ReadyRequest};
 use crate::api::presence::{Hangup, Presence};
 use crate::api::service::{Handled, HandlerFuture, Peer, Piece};
-use crate::runtime::futures::noting_wait;
+use crate::runtime::futures::{noting_wait, within};
 use crate::runtime::log_reads::ReadAhead;
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
@@ -39,18 +39,22 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
     activity: &Activity,
 ) -> CloseReason {
     let mut in_flight = InFlightRequests::default();
-    let mut more = true;
+    let (mut pieces, mut more) = (VecDeque::new(), true);
     while more || !in_flight.0.is_empty() {
         tokio::select! {
             biased;
-            done = in_flight.next_completed(), if !in_flight.0.is_empty() => {
-                match noting_wait(send(&mut writer, done, net, activity)).await {
+            () = in_flight.oldest_completed(), if !in_flight.0.is_empty() => {
+                match noting_wait(send(&mut writer, &mut in_flight, &mut pieces, net, activity)).await {
                     (Err(end), _) => return end,
-                    // These requests have waited for the client to read.
-                    (Ok(()), true) if !requests.is_empty() => peer.state.presence.look(),
-                    (Ok(()), _) => {}
+                    (Ok(()), false) => {}
+                    (Ok(()), true) => {
+                        activity.touch();
+                        // These requests have waited for the client to read.
+                        if !requests.is_empty() {
+                            peer.state.presence.look();
+                        }
+                    }
                 }
-                activity.touch();
             }
             ready = requests.recv(), if more => match ready {
                 Some(ready) if is_given_up(&ready, peer) => {
@@ -93,8 +97,7 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
         }
     };
     net.observer.started(api, ready.frame_bytes);
-    let since = Instant::now();
-    (RequestSlot { api, version, correlation_id, since, memory, _permit: ready.permit }, state)
+    (RequestSlot { api, version, correlation_id, since: ready.since, memory, _permit: ready.permit }, state)
 }
 
 /// A request's position in the order of responses. Dropping it after the response is written releases its permit.
@@ -118,9 +121,8 @@ enum RequestState {
 struct InFlightRequests(VecDeque<(RequestSlot, RequestState)>);
 
 impl InFlightRequests {
-    /// Polls every request, and returns the completed ones at the front as soon as the oldest completes. Requests are
-    /// first polled here, so they start in order.
-    async fn next_completed(&mut self) -> Vec<(RequestSlot, Handled)> {
+    /// Polls every request until the oldest completes. Requests are first polled here, so they start in order.
+    async fn oldest_completed(&mut self) {
         poll_fn(|context| {
             for (slot, state) in &mut self.0 {
                 state.poll(context);
@@ -128,20 +130,9 @@ impl InFlightRequests {
                     slot.memory = None;
                 }
             }
-            let done = self.take_done();
-            if done.is_empty() { Poll::Pending } else { Poll::Ready(done) }
+            if matches!(self.0.front(), Some((_, RequestState::Done(_)))) { Poll::Ready(()) } else { Poll::Pending }
         })
-        .await
-    }
-
-    fn take_done(&mut self) -> Vec<(RequestSlot, Handled)> {
-        let mut done = Vec::new();
-        while let Some((_, RequestState::Done(_))) = self.0.front()
-            && let Some((slot, RequestState::Done(handled))) = self.0.pop_front()
-        {
-            done.push((slot, handled));
-        }
-        done
+        .await;
     }
 }
 
@@ -155,33 +146,36 @@ impl RequestState {
     }
 }
 
-/// Writes responses with as few system calls as possible, up to the first request that closes the connection.
+/// Writes the oldest responses that are complete with as few system calls as possible, up to the first request that
+/// closes the connection. `pieces` is an empty buffer.
 async fn send<W: AsyncWrite + Unpin>(
     writer: &mut ResponseWriter<W>,
-    done: Vec<(RequestSlot, Handled)>,
+    in_flight: &mut InFlightRequests,
+    pieces: &mut VecDeque<Piece>,
     net: &Network,
     activity: &Activity,
 ) -> Result<(), CloseReason> {
-    let mut pieces = VecDeque::new();
-    let mut end = None;
-    let mut slots = Vec::with_capacity(done.len());
-    for (slot, handled) in done {
-        let bytes = match handled {
-            Handled::Response(body) => push_response(&mut pieces, &slot, body),
-            Handled::WithFiles(body) => push_response(&mut pieces, &slot, body),
+    let (now, mut count, mut end) = (activity.touch(), 0, None);
+    for (slot, state) in &mut in_flight.0 {
+        let RequestState::Done(handled) = state else { break };
+        let bytes = match std::mem::replace(handled, Handled::Nothing) {
+            Handled::Response(body) => push_response(pieces, slot, body),
+            Handled::WithFiles(body) => push_response(pieces, slot, body),
             Handled::Nothing => Ok(0),
             Handled::Close(reason) => Err(CloseReason::Refused(reason)),
         };
         match bytes {
-            Ok(bytes) => net.observer.responded(slot.api, slot.since.elapsed(), bytes),
+            Ok(bytes) => net.observer.responded(slot.api, now.duration_since(slot.since), bytes),
             Err(reason) => {
                 end = Some(reason);
                 break;
             }
         }
-        slots.push(slot);
+        count += 1;
     }
-    writer.write(pieces, net, activity).await?;
+    writer.write(pieces, now, net, activity).await?;
+    pieces.shrink_to(KEPT_PIECES);
+    in_flight.0.drain(..count);
     end.map_or(Ok(()), Err)
 }
 
@@ -202,6 +196,8 @@ fn push_response<P: Payload + Into<Piece>>(
 
 /// The maximum number of pieces in one vectored write.
 const SLICES: usize = 64;
+/// Between responses, a connection keeps room for this many pieces.
+const KEPT_PIECES: usize = 4;
 
 /// Writes the pieces of responses at the pace of the client.
 pub(super) struct ResponseWriter<W> {
@@ -214,15 +210,17 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Writes all pieces and releases each as it is written. [`stall`](super::NetLimits::stall) limits slow clients.
     pub(super) async fn write(
         &mut self,
-        mut pieces: VecDeque<Piece>,
+        pieces: &mut VecDeque<Piece>,
+        mut now: Instant,
         net: &Network,
         activity: &Activity,
     ) -> Result<(), CloseReason> {
         let remaining = |pieces: &VecDeque<Piece>| pieces.iter().map(Piece::size).sum::<usize>();
-        let mut before = remaining(&pieces);
+        let mut before = remaining(pieces);
         let min_progress = (before / 30).max(1);
-        while !self.write_until(&mut pieces, Instant::now() + net.limits.stall).await? {
-            let taken = before.saturating_sub(remaining(&pieces));
+        while !self.write_until(pieces, now + net.limits.stall).await? {
+            now = Instant::now();
+            let taken = before.saturating_sub(remaining(pieces));
             before -= taken;
             if taken > 0 {
                 activity.touch();
@@ -248,7 +246,7 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
                 }
                 (Piece::Bytes(_), _) => {
                     let write = poll_fn(|context| write_front(&mut self.stream, pieces, context));
-                    let Ok(written) = timeout_at(deadline, write).await else { return Ok(false) };
+                    let Some(written) = within(|| deadline, write).await else { return Ok(false) };
                     written.map_err(CloseReason::Broken)?;
                 }
                 (Piece::File(transfer), Some(socket)) => {

@@ -262,7 +262,7 @@ impl Broker {
             parts.iter().map(|part| (*part, self.router().pending_replies.register())).collect();
         let Some((_, first)) = waiting.first() else { return Vec::new() };
         let (first, parts) = (first.to, waiting.iter().map(|(part, waiting)| (*part, waiting.to)).collect());
-        self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }));
+        self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }.into()));
         let mut results = Vec::with_capacity(waiting.len());
         for (_, waiting) in waiting {
             results.push(await_reply(waiting, Refusal::NotCoordinator).await.map(drop));

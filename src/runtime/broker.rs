@@ -194,7 +194,7 @@ impl Broker {
     /// The command's own refusal, or `NotCoordinator` during shutdown or if the disk is too full to store the change.
     pub async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         let waiting = self.router.pending_replies.register();
-        self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command));
+        self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command.into()));
         await_reply(waiting, Refusal::NotCoordinator).await
     }
 
@@ -299,8 +299,10 @@ impl Broker {
         }
         if let Some(client) = client() {
             let reconnected = Command::Reconnected { id: id.clone(), producer, client };
-            self.router()
-                .to_coordinator(CoordinatorMessage::Request(self.router().pending_replies.register().to, reconnected));
+            self.router().to_coordinator(CoordinatorMessage::Request(
+                self.router().pending_replies.register().to,
+                reconnected.into(),
+            ));
         }
     }
 

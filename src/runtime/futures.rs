@@ -7,6 +7,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 /// Starts `work` on a blocking thread, and fails only if it panics or the runtime ends first. Unlike `spawn_blocking`,
 /// this does not have a whole task compiled for each caller.
@@ -99,6 +100,15 @@ pub async fn noting_wait<T>(step: impl Future<Output = T>) -> (T, bool) {
         polled
     })
     .await
+}
+
+/// Awaits `step`, or returns `None` at the deadline, which is asked for only if there is a wait.
+pub async fn within<T>(deadline: impl FnOnce() -> Instant, step: impl Future<Output = T>) -> Option<T> {
+    let mut step = pin!(step);
+    if let Poll::Ready(done) = poll_fn(|context| Poll::Ready(step.as_mut().poll(context))).await {
+        return Some(done);
+    }
+    tokio::time::timeout_at(deadline(), step).await.ok()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -32,10 +32,6 @@ use crate::store::space::{Space, SpaceLevel};
 const LAZY: Duration = Duration::from_millis(100);
 /// Files are settled after this long even if little was written.
 const SETTLE: Duration = Duration::from_secs(5);
-/// The longest wait for a group to fill.
-const LINGER: Duration = Duration::from_millis(4);
-/// The writer waits for more entries only if at least this many transactions are active.
-const LINGER_TRANSACTIONS: usize = 8;
 /// With at least this many files, one flush of the whole file system is cheaper than one for each.
 const SYNC_ALL_FILES: usize = if cfg!(simulator) { 2 } else { 32 };
 
@@ -67,7 +63,6 @@ pub struct GroupCommit {
     waiters: FlushQueue<Waiter>,
     writer: Condvar,
     settler: Condvar,
-    transactions: AtomicUsize,
     decided_mono_ms: AtomicI64,
 }
 
@@ -91,10 +86,6 @@ struct Demand {
     entry: u64,
     /// The number of [`Batching`] guards that exist.
     batching: usize,
-    /// The number of waiters added since the last group was taken.
-    waiters: usize,
-    /// While the writer lingers, the number of waiters that wakes it.
-    enough: usize,
     is_closed: bool,
 }
 
@@ -129,7 +120,7 @@ pub(super) struct Flushes {
     last_entry: u64,
 }
 
-/// While it exists the writer is not woken, so that all entries of one request or turn get into the same group.
+/// While it exists the writer is not woken, so that all entries of one round get into the same group.
 pub struct Batching<'a>(&'a GroupCommit);
 
 impl Drop for Batching<'_> {
@@ -137,7 +128,7 @@ impl Drop for Batching<'_> {
     fn drop(&mut self) {
         let mut state = self.0.state.lock();
         state.demand.batching -= 1;
-        if state.is_awaited() && state.demand.waiters >= state.demand.enough {
+        if state.is_awaited() {
             drop(state);
             self.0.writer.notify_one();
         }
@@ -157,12 +148,11 @@ impl GroupCommit {
             waiters: FlushQueue::new(0),
             writer: Condvar::new(),
             settler: Condvar::new(),
-            transactions: AtomicUsize::new(0),
             decided_mono_ms: AtomicI64::new(i64::MIN),
         }
     }
 
-    /// See [`Batching`]. It must not be held across anything that waits.
+    /// See [`Batching`]. It must not be held across a flush. Other waiters are delayed by [`LAZY`] at most.
     pub fn batching(&self) -> Batching<'_> {
         self.state.lock().demand.batching += 1;
         Batching(self)
@@ -263,8 +253,7 @@ impl GroupCommit {
     fn demand(&self, entry: u64) {
         let mut state = self.state.lock();
         state.demand.entry = state.demand.entry.max(entry);
-        state.demand.waiters += 1;
-        if state.demand.batching == 0 && state.demand.waiters >= state.demand.enough {
+        if state.demand.batching == 0 {
             drop(state);
             self.writer.notify_one();
         }
@@ -288,15 +277,6 @@ impl GroupCommit {
         (self.waiters.position() >= entry).then_some(entry)
     }
 
-    /// How many transactions were under way after the coordinator's last turn.
-    pub(super) fn transactions(&self) -> usize {
-        self.transactions.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_transactions(&self, count: usize) {
-        self.transactions.store(count, Ordering::Relaxed);
-    }
-
     /// When the coordinator last sent the markers of a commit or an abort.
     pub(super) fn decided_mono_ms(&self) -> i64 {
         self.decided_mono_ms.load(Ordering::Relaxed)
@@ -315,9 +295,7 @@ impl GroupCommit {
         while let Some(group) = self.await_group()
             && router.failure().is_none()
         {
-            let began = self.clock.exact();
             self.write(&group, &mut buffer, |outbox| router.deliver_all(outbox))?;
-            self.linger(self.clock.exact().saturating_sub(began));
         }
         Ok(())
     }
@@ -332,7 +310,6 @@ impl GroupCommit {
             if state.is_awaited() || is_overdue || state.demand.is_closed {
                 let group = state.journal.next_group();
                 if group.is_some() || state.demand.is_closed {
-                    state.demand.waiters = 0;
                     return group;
                 }
                 if state.is_awaited() && !std::mem::replace(&mut has_stalled, true) {
@@ -377,18 +354,6 @@ impl GroupCommit {
             deliver(outbox);
         });
         Ok(())
-    }
-
-    /// A flush costs as much CPU as a transaction. So when groups follow each other without a pause and most
-    /// transactions are not waiting yet, the next group waits briefly for them. Idle open transactions count too.
-    fn linger(&self, last_write: Duration) {
-        let (transactions, mut state) = (self.transactions(), self.state.lock());
-        let enough = transactions * 2 / 3;
-        if transactions >= LINGER_TRANSACTIONS && state.is_awaited() && state.demand.waiters < enough {
-            state.demand.enough = enough;
-            self.writer.wait_for(&mut state, LINGER.min(last_write * 8));
-            state.demand.enough = 0;
-        }
     }
 
     /// Runs a flush and counts it.

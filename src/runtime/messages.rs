@@ -53,7 +53,8 @@ pub struct CatalogUpdate {
 
 #[derive(Debug)]
 pub enum CoordinatorMessage {
-    Request(ReplyTo, Command),
+    /// The command is shared, because a request may wait or run again, and so that messages are small.
+    Request(ReplyTo, Arc<Command>),
     /// A partition has closed a transaction's grant. It reports again when the records are on disk, and the two reports
     /// can arrive in either order.
     Sealed(Sealed),

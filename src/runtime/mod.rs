@@ -49,6 +49,7 @@ pub mod readiness;
 pub mod recovery;
 pub mod response_memory;
 pub mod retention;
+pub mod rounds;
 pub mod router;
 pub mod scrubber;
 pub mod share_groups;

@@ -1,14 +1,13 @@
 //! The mailboxes of all partitions, and the thread pool that runs their turns and flushes.
 //!
-//! An owner has no thread of its own, so idle partitions cost only a little memory. If the owner is idle, the sender
-//! runs a light turn itself, which saves two thread switches. For any other turn the partition is queued once, and a
-//! pool thread passes it all messages that have arrived.
+//! An owner has no thread of its own, so idle partitions cost only a little memory. A partition with messages is queued
+//! once: for the next round if the turn is light, and otherwise for a pool thread, which passes it all that have arrived.
 
 mod damage;
 
 use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
@@ -31,6 +30,7 @@ use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush}
 use crate::runtime::router::Router;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
+use crate::store::journal::SMALL_BYTES;
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 
@@ -49,6 +49,19 @@ pub struct Slot {
 impl Slot {
     fn take_messages(&self) -> Vec<PartitionMessage> {
         std::mem::take(&mut self.mailbox.lock().messages)
+    }
+
+    /// Takes the first messages, as far as they are light together.
+    fn take_light(&self) -> Vec<PartitionMessage> {
+        let (mut mailbox, mut bytes) = (self.mailbox.lock(), 0_usize);
+        let is_too_much = |message: &PartitionMessage| {
+            bytes = bytes.saturating_add(message.light_bytes().unwrap_or(usize::MAX));
+            bytes > SMALL_BYTES
+        };
+        match mailbox.messages.iter().position(is_too_much) {
+            Some(count) => mailbox.messages.drain(..count).collect(),
+            None => std::mem::take(&mut mailbox.messages),
+        }
     }
 
     /// Returns unhandled messages to the front of the mailbox.
@@ -86,12 +99,6 @@ impl Slot {
         self.mailbox.lock().change(Scheduled::Bulk, Scheduled::Yes)
     }
 }
-
-/// A sender runs at most this many turns in a row, the later ones for messages that came meanwhile.
-const INLINE_TURNS: usize = 3;
-/// A write to the page cache can stall. After a turn that takes this long, senders leave all turns to the pool for ten
-/// times its duration.
-const STALL_MS: i64 = 20;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Pool {
@@ -146,8 +153,6 @@ pub struct Partitions {
     file_work: WorkQueue<Work>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
-    /// See [`STALL_MS`].
-    inline_from_mono_ms: AtomicI64,
     /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
     damages: Mutex<SortedMap<PartitionId, String>>,
     /// For each partition whose only damage is a read that the device refused, the offset of that read.
@@ -167,7 +172,6 @@ impl Partitions {
             work: WorkQueue::default(),
             file_work: WorkQueue::default(),
             flushing: AtomicUsize::new(0),
-            inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
             failed_reads: Mutex::default(),
             waiting_for_space: Mutex::default(),
@@ -365,10 +369,16 @@ impl Partitions {
 impl Partitions {
     /// Delivers a message to a partition. If the partition is deleted, the sender gets a reply that says so.
     pub fn send(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
-        match self.slot(part) {
-            Some(slot) if message.light_bytes().is_some() => self.run_inline(&slot, message, router),
-            Some(slot) => self.schedule(&slot, message),
-            None => reply_gone(part, message).into_iter().for_each(|outgoing| router.deliver(outgoing)),
+        let Some(slot) = self.slot(part) else {
+            return reply_gone(part, message).into_iter().for_each(|outgoing| router.deliver(outgoing));
+        };
+        if matches!(message, PartitionMessage::Grant(_)) && !slot.shared.is_unloaded() {
+            // A grant has no effect before the next message, so it shares that one's turn.
+            slot.mailbox.lock().messages.push(message);
+        } else if message.light_bytes().is_none_or(|bytes| bytes > SMALL_BYTES) {
+            self.schedule(&slot, message);
+        } else if slot.enqueue(message) != Scheduled::Yes {
+            self.queue_light(&slot, router);
         }
     }
 
@@ -382,14 +392,23 @@ impl Partitions {
 
     fn schedule(&self, slot: &Arc<Slot>, message: PartitionMessage) {
         let is_drop = matches!(message, PartitionMessage::Drop);
-        if slot.enqueue(message) != Scheduled::Yes {
-            self.queue_turn(slot, is_drop);
+        match slot.enqueue(message) {
+            Scheduled::Yes => {}
+            Scheduled::No | Scheduled::Bulk if is_drop => self.file_work.push(Work::Turn(Arc::clone(slot))),
+            Scheduled::No | Scheduled::Bulk => self.queue_turn(slot),
         }
     }
 
-    fn queue_turn(&self, slot: &Arc<Slot>, is_drop: bool) {
-        let pool = if is_drop || slot.shared.is_unloaded() { Pool::Files } else { Pool::Turns };
+    /// Leaves the turn of a scheduled partition to a pool.
+    pub(super) fn queue_turn(&self, slot: &Arc<Slot>) {
+        let pool = if slot.shared.is_unloaded() { Pool::Files } else { Pool::Turns };
         self.queue(pool).push(Work::Turn(Arc::clone(slot)));
+    }
+
+    fn queue_light(&self, slot: &Arc<Slot>, router: &Router) {
+        if !router.rounds.offer_partition(slot) {
+            self.queue_turn(slot);
+        }
     }
 
     fn queue(&self, pool: Pool) -> &WorkQueue<Work> {
@@ -399,45 +418,21 @@ impl Partitions {
         }
     }
 
-    fn run_inline(&self, slot: &Arc<Slot>, message: PartitionMessage, router: &Router) {
-        if slot.enqueue(message) == Scheduled::Yes {
-            return;
+    /// Runs the turn of a scheduled partition on the calling thread, unless it could be long.
+    pub(super) fn turn_in_round(&self, slot: &Arc<Slot>, now: Now, router: &Router) {
+        let messages = slot.take_light();
+        if messages.is_empty() || !slot.lifecycle.try_lock().is_some_and(|lifecycle| lifecycle.is_light(&messages, now))
+        {
+            slot.put_back(messages);
+            return self.queue_turn(slot);
         }
-        for _ in 0..INLINE_TURNS {
-            let (messages, now) = (slot.take_messages(), self.clock.now());
-            let writes = messages.iter().any(|message| message.light_bytes() != Some(0));
-            if !self.allows_inline(now)
-                || !slot.lifecycle.try_lock().is_some_and(|lifecycle| lifecycle.is_light(&messages, now))
-            {
-                slot.put_back(messages);
-                break;
-            }
-            match self.step(slot, messages, now, router) {
-                Ok(None) => {}
-                Ok(Some(flush)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(flush))),
-                Err(error) => return router.broken(&error),
-            }
-            if writes {
-                self.ran_inline(now);
-            }
-            if slot.release() == Scheduled::No {
-                return;
-            }
+        match self.step(slot, messages, now, router) {
+            Ok(None) => {}
+            Ok(Some(flush)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(flush))),
+            Err(error) => return router.broken(&error),
         }
-        self.queue_turn(slot, false);
-    }
-
-    /// Whether senders may run turns; see [`STALL_MS`].
-    pub(super) fn allows_inline(&self, now: Now) -> bool {
-        now.mono_ms >= self.inline_from_mono_ms.load(Ordering::Relaxed)
-    }
-
-    /// Records the end of a sender's turn that has written to a file.
-    pub(super) fn ran_inline(&self, began: Now) {
-        let mono_ms = self.clock.mono_ms();
-        let took_ms = mono_ms - began.mono_ms;
-        if took_ms >= STALL_MS {
-            self.inline_from_mono_ms.store(mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
+        if slot.release() == Scheduled::Yes {
+            self.queue_light(slot, router);
         }
     }
 
@@ -504,7 +499,6 @@ impl Partitions {
             self.forget_deleted(slot);
         }
         drop(lifecycle);
-        // Release the guard before sending, because a send may run another turn on this thread.
         drop(writing);
         let flush = turn.sync.and_then(|written| self.commits().append(&slot.shared, written, &mut turn.at_once));
         if flush.is_some() {

@@ -1,4 +1,4 @@
-//! Partition recovery, a step of `server::startup` that runs before any listener opens.
+//! Partition recovery, a step of `server::startup` that runs before any request is read.
 //!
 //! It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
 //! The ordinary partition owners do the writing.
@@ -24,7 +24,8 @@ use crate::store::{StoreError, parallel};
 
 /// The inputs of partition recovery.
 pub struct PartitionRecovery<'a> {
-    /// The loaded state. The caller stores the rows that recovery changes.
+    /// The loaded state. The caller stores the rows that recovery changes, and then calls
+    /// [`record_reconciled`](crate::store::this_boot::ThisBoot::record_reconciled).
     pub coordinator: &'a mut CoordinatorState,
     pub settings: &'a PartitionSettings,
     /// Whether the previous process shut down cleanly.
@@ -131,12 +132,13 @@ impl PartitionRecovery<'_> {
         Ok(recovered)
     }
 
-    /// Returns the partitions with a pending marker or an open transaction. After a crash it adds all that were ever in
-    /// a transaction, because their logs may hold one whose row was lost.
+    /// Returns the partitions with a pending marker or an open transaction. After a power cut it adds all that were ever
+    /// in a transaction, because their logs may hold one whose row was lost.
     fn needed(&self) -> SortedSet<PartitionId> {
         let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
-        let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && !self.clean);
+        let may_lack_rows = !self.clean && !self.settings.this_boot.is_reconciled();
+        let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && may_lack_rows);
         pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
     }
 

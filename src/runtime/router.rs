@@ -13,6 +13,7 @@ use crate::metrics::Metrics;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, Reply};
 use crate::runtime::partitions::Partitions;
+use crate::runtime::rounds::Rounds;
 use crate::store::StoreError;
 
 /// Registers the partitions of a catalog update before the catalog is published.
@@ -26,6 +27,7 @@ pub struct Router {
     pub pending_replies: PendingReplies,
     pub coordinator: Inbox,
     pub partitions: Arc<Partitions>,
+    pub rounds: Arc<Rounds>,
     catalog: watch::Sender<Arc<Catalog>>,
     access: RwLock<Arc<Access>>,
     /// Whether `access` has a quota. It spares every Produce and Fetch the lock while there is none.
@@ -55,6 +57,7 @@ impl Router {
             pending_replies,
             coordinator,
             partitions,
+            rounds: Arc::default(),
             catalog,
             has_quotas: AtomicBool::new(!access.quotas.is_empty()),
             access: RwLock::new(access),
@@ -100,14 +103,14 @@ impl Router {
             }
         }
         if for_coordinator {
-            self.coordinator.run_or_wake(self);
+            self.coordinator.request_turn(self);
         }
     }
 
     /// Sends a message to the coordinator. After the coordinator has stopped, the message is never read.
     pub fn to_coordinator(&self, message: CoordinatorMessage) {
         self.coordinator.push(message);
-        self.coordinator.run_or_wake(self);
+        self.coordinator.request_turn(self);
     }
 
     /// Returns the topics as they are on disk.
@@ -214,7 +217,8 @@ impl PendingReply<'_> {
 
 impl Drop for PendingReply<'_> {
     fn drop(&mut self) {
-        if let Some(shard) = self.replies.shard(self.to.0) {
+        // Delivery has removed the entry of a reply that was received.
+        if let Some(shard) = self.replies.shard(self.to.0).filter(|_| !self.reply.is_terminated()) {
             shard.lock().remove(&self.to.0);
         }
     }

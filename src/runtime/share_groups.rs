@@ -23,7 +23,7 @@ impl Drop for SessionsGuard {
     fn drop(&mut self) {
         if let Some(router) = self.router.upgrade() {
             let command = Command::Share(Box::new(ShareCommand::Disconnected(self.connection)));
-            router.to_coordinator(CoordinatorMessage::Request(router.pending_replies.register().to, command));
+            router.to_coordinator(CoordinatorMessage::Request(router.pending_replies.register().to, command.into()));
         }
     }
 }

@@ -110,6 +110,7 @@ impl Running {
 /// The background threads of a broker.
 struct Threads {
     router: Arc<Router>,
+    rounds: JoinHandle<()>,
     coordinator: JoinHandle<()>,
     /// The coordinator's thread leaves its store here when it stops, so that shutdown can close it.
     store: Arc<Mutex<Option<Box<dyn CoordinatorStore>>>>,

@@ -62,7 +62,7 @@ async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Outpu
         biased;
         started = starting.as_mut() => started?,
         () = stop.as_mut() => {
-            // Once a port is open clients may have been served, and the rest of startup does not block.
+            // Once a port is open clients may have been served, and the rest of startup is short.
             if is_listening.load(Ordering::SeqCst) {
                 return starting.await?.stop().await;
             }

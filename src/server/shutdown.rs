@@ -1,7 +1,7 @@
 //! Clean shutdown, in order:
 //!
 //! 1. Waiting requests are released, the ports close, and connections finish their requests.
-//! 2. The threads of retention, compaction and disk space stop.
+//! 2. The threads of the rounds, retention, compaction and disk space stop.
 //! 3. Every loaded partition writes a recovery point.
 //! 4. The coordinator stores those points and stops, followed by the journal's threads and the partition pool.
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
@@ -42,7 +42,9 @@ pub(super) async fn stop_threads(threads: Threads) -> Result<(), StartError> {
 impl Threads {
     /// Flushes everything, stops the threads, and marks the directory clean. This blocks.
     fn stop(self) -> Result<(), StartError> {
-        // Retention stops first. A change after the last recovery point would make the next startup scan the log.
+        self.router.rounds.close();
+        join(self.rounds)?;
+        // Retention stops early. A change after the last recovery point would make the next startup scan the log.
         drop(self.sweeps.send(SweepMessage::Stop));
         self.sleepers.iter().for_each(|(sender, _)| drop(sender.send(SweepMessage::Stop)));
         join(self.sweeper)?;
@@ -85,6 +87,7 @@ impl Threads {
     /// Stops all delivery without closing the logs. The threads exit when they run out of work.
     fn abandon(self) {
         self.router.abandon();
+        self.router.rounds.close();
         drop(self.sweeps.send(SweepMessage::Stop));
         self.sleepers.iter().for_each(|(sender, _)| drop(sender.send(SweepMessage::Stop)));
         self.pools.iter().for_each(|(pool, _)| self.router.partitions.close(*pool));

@@ -7,13 +7,36 @@ use procfs::process::{FDTarget, all_processes};
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::StartError;
+use super::http_ports::ConsolePort;
 use crate::config::{Config, HostPort, ListenerName};
 use crate::store::dir_lock::Process;
 
-/// The sockets of the Kafka listeners and the admin port, bound but not listening yet.
+/// The sockets of the broker, bound but not listening yet.
 pub(super) struct BoundSockets {
     listeners: Vec<(ListenerName, TcpSocket)>,
     admin: TcpSocket,
+    console: Option<ConsolePort>,
+}
+
+/// The same sockets once clients can connect. They wait in the kernel's backlog until they are accepted.
+pub(super) struct OpenPorts {
+    pub(super) listeners: Vec<(ListenerName, TcpListener)>,
+    pub(super) admin: TcpListener,
+    pub(super) console: Option<(TcpListener, SocketAddr)>,
+}
+
+pub(super) enum Ports {
+    Bound(BoundSockets),
+    Open(OpenPorts),
+}
+
+impl Ports {
+    pub(super) fn open(self) -> Result<OpenPorts, StartError> {
+        match self {
+            Self::Bound(sockets) => sockets.listen(),
+            Self::Open(ports) => Ok(ports),
+        }
+    }
 }
 
 impl BoundSockets {
@@ -24,7 +47,12 @@ impl BoundSockets {
             limit_send_buffer(&socket, config.memory.limit_bytes);
             listeners.push((name.clone(), socket));
         }
-        Ok(Self { listeners, admin: bind("admin.bind", &config.admin.bind)? })
+        let admin = bind("admin.bind", &config.admin.bind)?;
+        Ok(Self { listeners, admin, console: ConsolePort::bind(&config.console)? })
+    }
+
+    pub(super) fn has_console(&self) -> bool {
+        self.console.is_some()
     }
 
     /// Returns the values of Kafka's `listeners` and `advertised.listeners` settings.
@@ -41,14 +69,15 @@ impl BoundSockets {
         Ok((bound.join(","), advertised.join(",")))
     }
 
-    pub(super) fn listen(self) -> Result<(Vec<(ListenerName, TcpListener)>, TcpListener), StartError> {
+    pub(super) fn listen(self) -> Result<OpenPorts, StartError> {
         let listen =
             |socket: TcpSocket| socket.listen(1024).map_err(|error| StartError(format!("cannot listen: {error}")));
         let mut listeners = Vec::new();
         for (name, socket) in self.listeners {
             listeners.push((name, listen(socket)?));
         }
-        Ok((listeners, listen(self.admin)?))
+        let admin = listen(self.admin)?;
+        Ok(OpenPorts { listeners, admin, console: self.console.map(ConsolePort::listen).transpose()?.flatten() })
     }
 }
 

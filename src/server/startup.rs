@@ -2,7 +2,8 @@
 //!
 //! 1. **Bind** all ports without listening, so that a taken port is reported before the data directory is touched.
 //! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore or repair. Then read the
-//!    certificates and token keys, so that a mistake in them is reported before a long recovery.
+//!    certificates and token keys, so that a mistake in them is reported before a long recovery. If the directory
+//!    is empty, the ports open now.
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
 //! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
 //! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
@@ -11,7 +12,7 @@
 //!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
 //! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
-//! 9. **Listen.** No client can connect earlier, so none sees a partly recovered state.
+//! 9. **Listen and accept.** No request is read earlier, so no client sees a partly recovered state.
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
 
@@ -24,12 +25,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Span;
 
-use super::http_ports::{ConsolePort, HttpTls};
+use super::http_ports::HttpTls;
 use super::listener_security::Keys;
 use super::observer::ConnectionObserver;
 use super::settings::{NODE_ID, PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
 use super::shutdown::stop_threads;
-use super::sockets::BoundSockets;
+use super::sockets::{BoundSockets, OpenPorts, Ports};
 use super::wrong_listener::WrongListener;
 use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, restart};
 use crate::api::{self, Ctx, Handlers};
@@ -62,6 +63,7 @@ use crate::store::disk::Disk;
 use crate::store::journal::{self, OpenedJournal};
 use crate::store::log::{case_of, remove_leftovers};
 use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
+use crate::store::names::LOCK;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
 use crate::store::this_boot;
@@ -89,8 +91,8 @@ pub(super) async fn open(
 
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;
-    let console = ConsolePort::bind(&config.console)?;
-    let history = console.is_some().then(|| console::history(&config, &clock));
+    let (bound, advertised) = sockets.addresses(&config)?;
+    let history = sockets.has_console().then(|| console::history(&config, &clock));
 
     // 2. Lock the data directory and read the keys.
     kafka_volume::refuse(&config.data_dir)?;
@@ -103,12 +105,12 @@ pub(super) async fn open(
     declared_access::certificates(&config)?;
     let http_tls = HttpTls::open(&config)?;
     let keys = Keys::open(&config, clock.clone()).await?;
+    let ports = open_if_empty(sockets, &config.data_dir, is_listening)?;
 
     // 3 to 7. Open meta.db, recover, and start the threads.
     let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
     let recovered = recover(&config, &clock, data_dir, wrap_store, traces.clone(), history.clone())?;
     let (threads, mut broker) = start_owners(&config, clock, recovered, on_broken)?;
-    let (bound, advertised) = sockets.addresses(&config)?;
     broker.set_property("listeners", bound);
     broker.set_property("advertised.listeners", advertised);
     let broker = Arc::new(broker);
@@ -123,8 +125,8 @@ pub(super) async fn open(
     let (stop, stopping) = watch::channel(false);
     let mut tasks = JoinSet::new();
     is_listening.store(true, Ordering::SeqCst);
-    let (listeners, admin) = sockets.listen()?;
-    let (console, console_at) = console.map(ConsolePort::listen).transpose()?.flatten().unzip();
+    let OpenPorts { listeners, admin, console } = ports.open()?;
+    let (console, console_at) = console.unzip();
     let mut listening = Vec::new();
     for (name, listener) in &listeners {
         let at = listener.local_addr().map_err(|error| StartError(format!("{}: {error}", name.as_str())))?;
@@ -166,6 +168,18 @@ fn lock(root: &Path) -> Result<DirLock, StartError> {
             format!("data_dir = {path} cannot be written by user {user}: {error}")
         })
     })
+}
+
+/// An empty directory has nothing to recover, so a client does better to wait in the backlog than to be refused and
+/// back off.
+fn open_if_empty(sockets: BoundSockets, root: &Path, is_listening: &AtomicBool) -> Result<Ports, StartError> {
+    let unreadable = |error| StartError(format!("data_dir = {} cannot be read: {error}", root.display()));
+    let names = OsDisk::existing(root).and_then(|disk| disk.list(Path::new(""))).map_err(unreadable)?;
+    if names.iter().any(|name| ![LOCK, "lost+found"].contains(&name.as_str())) {
+        return Ok(Ports::Bound(sockets));
+    }
+    is_listening.store(true, Ordering::SeqCst);
+    sockets.listen().map(Ports::Open)
 }
 
 /// A data directory whose `meta.db` is open, before recovery.
@@ -284,6 +298,7 @@ fn recover(
         store.commit(state.rows()).and_then(|_| wal.sync()).inspect_err(failed)?;
     }
     state.commit();
+    part_settings.this_boot.record_reconciled().inspect_err(failed)?;
     Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })
 }
 

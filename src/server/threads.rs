@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::runtime::{Builder, Handle};
 
 use super::{StartError, Threads};
 use crate::clock::Clock;
@@ -16,6 +17,7 @@ use crate::runtime::disk_space::SpaceMonitor;
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::partitions::Pool;
 use crate::runtime::retention::{self, SweepMessage};
+use crate::runtime::rounds;
 use crate::runtime::router::Router;
 use crate::runtime::scrubber::Scrubber;
 use crate::runtime::sleeper::Sleeper;
@@ -34,14 +36,14 @@ const FILE_THREADS: usize = 3;
 const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
 
 impl Threads {
-    /// Starts the threads of the coordinator, the journal, the partition pool and retention.
+    /// Starts the threads of the rounds, the coordinator, the journal, the partition pool and retention.
     pub(super) fn spawn(
         owner: Coordinator,
         config: &Config,
         clock: &Clock,
         router: &Arc<Router>,
     ) -> Result<Self, StartError> {
-        let store = Arc::new(Mutex::new(None));
+        let (rounds, store) = (spawn_rounds(router, clock)?, Arc::new(Mutex::new(None)));
         let coordinator = {
             let (router, store) = (Arc::clone(router), Arc::clone(&store));
             thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
@@ -77,7 +79,7 @@ impl Threads {
             drop(woken.send(SweepMessage::Wake));
         }));
         let (router, sleepers) = (Arc::clone(router), Vec::new());
-        Ok(Self { router, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
+        Ok(Self { router, rounds, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
     }
 
     /// Starts the cleaner and the scrubber.
@@ -121,6 +123,22 @@ impl Threads {
         self.space_monitor = Some((stop, thread));
         Ok(())
     }
+}
+
+/// Returns when the rounds accept work.
+fn spawn_rounds(router: &Arc<Router>, clock: &Clock) -> Result<JoinHandle<()>, StartError> {
+    let (router, clock, workers, (opened, is_open)) = (Arc::clone(router), clock.clone(), Handle::current(), channel());
+    // The runtime is built on its thread, because async code must not drop one.
+    let thread = thread("rounds", move || match Builder::new_current_thread().enable_io().build() {
+        Ok(runtime) => {
+            router.rounds.open(&runtime);
+            drop(opened);
+            rounds::run(&runtime, workers, router, clock);
+        }
+        // The send fails only if startup has panicked.
+        Err(error) => drop(opened.send(error)),
+    })?;
+    is_open.recv().map_or(Ok(thread), |error| Err(StartError(format!("thread rounds cannot start: {error}"))))
 }
 
 pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {

@@ -22,6 +22,8 @@ const RECORD_BYTES: usize = 12;
 const FIRST_NEW_AT: u64 = 0;
 const COMMITS_AT: u64 = RECORD_BYTES as u64;
 const RECOVERED_AT: usize = 2 * RECORD_BYTES;
+/// This stands among the recovered logs once a startup has compared the logs with `meta.db`. No partition has this id.
+const RECONCILED: PartitionId = PartitionId(-1);
 
 /// What has happened in the data directory since the last power cut or failed flush.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -113,6 +115,16 @@ impl ThisBoot {
             notes.recovered.insert(part);
         }
         Ok(())
+    }
+
+    /// Whether `meta.db` knows every transaction that is open in a log. Only a power cut can lose such a row.
+    pub fn is_reconciled(&self) -> bool {
+        self.tail(RECONCILED) == Tail::AsWritten
+    }
+
+    /// Call this when the rows that recovery has changed are stored.
+    pub fn record_reconciled(&self) -> Result<(), StoreError> {
+        self.record_recovered(RECONCILED)
     }
 
     /// Records how many commits have been written to `meta.db`.

@@ -1,7 +1,7 @@
 //! With several listeners, each client gets the advertised address of the listener that it connected to.
 
-use kafka_protocol::messages::{DescribeClusterRequest, FindCoordinatorRequest};
-use oncelog::config::{Config, Environment, Flags};
+use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest, FindCoordinatorRequest};
+use oncelog::config::{Config, Environment, Flags, HostPort, ListenerName};
 use oncelog::engine::SortedMap;
 
 use crate::broker::TestBroker;
@@ -38,4 +38,27 @@ fn each_client_is_sent_to_the_address_of_its_own_listener() {
         let metrics = String::from_utf8(broker.running().broker.metrics().render().unwrap()).unwrap();
         assert!(metrics.contains(&format!("oncelog_connections{{listener=\"{want}\"}} 1")), "{want}: {metrics}");
     }
+}
+
+#[test]
+fn the_port_opens_before_the_data_directory_only_if_that_is_empty() {
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], crate::process::child::free_port()));
+    let (attempts, attempted) = std::sync::mpsc::channel();
+    let connect_meanwhile = |parts: &mut oncelog::server::Dependencies| {
+        let attempts = attempts.clone();
+        parts.wrap_disk = Box::new(move |disk| {
+            let ask = |mut client: Client| (client.send(0, &ApiVersionsRequest::default()), client);
+            attempts.send(Client::try_connect(address).map(ask)).unwrap();
+            disk
+        });
+    };
+    let bind = HostPort::new("127.0.0.1", address.port());
+    let mut broker =
+        TestBroker::on(|config| config.listeners.open(ListenerName::External).bind = bind, connect_meanwhile);
+    let (sent, mut client) = attempted.recv().unwrap().unwrap();
+    assert_eq!(client.receive::<ApiVersionsRequest>(sent).error_code, 0);
+    drop(client);
+    broker.stop();
+    broker.start_again(connect_meanwhile);
+    assert!(attempted.recv().unwrap().is_err());
 }

@@ -43,6 +43,7 @@ mod recreated;
 mod released;
 mod repair;
 mod retention;
+mod rounds;
 mod scrub;
 mod security;
 mod sessions;

@@ -252,6 +252,7 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         if step == "torn" {
             std::io::Write::write_all(&mut torn.append(true).open(files.pop().unwrap()).unwrap(), &[0; 9]).unwrap();
             broker.start_again(watch);
+            assert_eq!(committed(&broker), truth);
             broker.stop();
         } else if step == "repaired" {
             flip(&files[0], 16 * 8);

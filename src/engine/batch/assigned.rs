@@ -1,6 +1,6 @@
 //! Prepares a batch for the log. An append changes only the header, so the records are not copied.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
 use super::{HEADER_BYTES, patch, stamp_log_append_time};
 use crate::engine::Offset;
@@ -8,16 +8,17 @@ use crate::engine::Offset;
 /// A batch with its base offset and leader epoch assigned.
 #[derive(Debug, Clone)]
 pub struct AssignedBatch {
-    head: Vec<u8>,
+    head: [u8; HEADER_BYTES],
     records: Bytes,
 }
 
 impl AssignedBatch {
-    pub fn new(batch: &Bytes, base_offset: Offset, leader_epoch: i32) -> Self {
-        let at = batch.len().min(HEADER_BYTES);
-        let mut head = batch.get(..at).unwrap_or_default().to_vec();
+    /// `batch` must be valid, and so at least as long as a header.
+    pub fn new(mut batch: Bytes, base_offset: Offset, leader_epoch: i32) -> Self {
+        let mut head = batch.first_chunk().copied().unwrap_or([0; HEADER_BYTES]);
         patch(&mut head, base_offset, leader_epoch);
-        Self { head, records: batch.slice(at..) }
+        batch.advance(batch.len().min(HEADER_BYTES));
+        Self { head, records: batch }
     }
 
     /// Applies [`stamp_log_append_time`].

@@ -41,6 +41,9 @@ impl CodecBudget {
     /// of it uses memory.
     pub const INLINE: Self = Self { output_bytes: 8 << 20, window_log: MAX_WINDOW_LOG };
 
+    /// A fraction of a millisecond, for the thread that all connections share.
+    pub const BRIEF: Self = Self { output_bytes: 64 << 10, ..Self::INLINE };
+
     /// The maximum output in little memory. The window covers zstd levels up to 19.
     pub const SMALL_WINDOW: Self = Self { output_bytes: MAX_OUTPUT_BYTES, window_log: 23 };
 

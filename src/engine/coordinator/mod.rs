@@ -74,8 +74,6 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Commit and discard, limits, timers | this file |
 #[derive(Debug, Default)]
 pub struct CoordinatorState {
-    /// The number of open transactions as of the last commit.
-    open_count: usize,
     pub(crate) txns: Layered<TransactionalId, Txn>,
     /// The transactional id of each current producer id.
     owners: Layered<i64, TransactionalId>,
@@ -114,8 +112,26 @@ pub struct CoordinatorState {
     reached_limit: Option<(ReachedLimit, String)>,
     next_order: u64,
     rows: Rows,
+    timers: Timers,
+}
+
+#[derive(Debug, Default)]
+struct Timers {
     deadlines: SortedSet<(i64, Timer)>,
     deadline_of: SortedMap<Timer, i64>,
+}
+
+impl Timers {
+    fn set(&mut self, timer: Timer, at: Option<i64>) {
+        let before = match at {
+            Some(at) => self.deadline_of.insert(timer.clone(), at),
+            None => self.deadline_of.remove(&timer),
+        };
+        if before != at {
+            before.map(|before| self.deadlines.remove(&(before, timer.clone())));
+            at.map(|at| self.deadlines.insert((at, timer)));
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -192,18 +208,13 @@ impl CoordinatorState {
     pub fn commit(&mut self) {
         self.rows.clear();
         self.admitted = Usage::default();
-        for change in self.txns.commit() {
-            let txn = self.txns.get(&change.key);
-            self.usage.change_txn(&change.key, change.before.as_ref(), txn);
-            let at = txn.and_then(Txn::deadline_mono_ms);
-            let was_open = change.before.as_ref().and_then(Txn::deadline_mono_ms).is_some();
-            self.open_count = self.open_count.saturating_add(at.is_some().into()).saturating_sub(was_open.into());
-            self.set_deadline(Timer::Txn(change.key), at);
-        }
-        for change in self.pending_markers.commit() {
-            let at = self.pending_markers.get(&change.key).and_then(PendingMarkers::deadline_mono_ms);
-            self.set_deadline(Timer::Markers(change.key), at);
-        }
+        self.txns.commit_with(&mut |id, before, txn| {
+            self.usage.change_txn(&id, before.as_ref(), txn);
+            self.timers.set(Timer::Txn(id), txn.and_then(Txn::deadline_mono_ms));
+        });
+        self.pending_markers.commit_with(&mut |decision_id, _, pending| {
+            self.timers.set(Timer::Markers(decision_id), pending.and_then(PendingMarkers::deadline_mono_ms));
+        });
         self.share_sessions.commit();
         self.commit_groups();
         self.commit_offsets_and_windows();
@@ -227,7 +238,7 @@ impl CoordinatorState {
     }
 
     fn commit_groups(&mut self) {
-        for RowChange { key: id, before, exists } in self.groups.commit() {
+        for RowChange { key: id, before, exists } in self.groups.commit_changes() {
             let group = self.groups.get(&id);
             let [old, new] =
                 [before.as_ref(), group].map(|group| group.map_or(0, |group| group_bytes(&id, group.bytes())));
@@ -239,9 +250,9 @@ impl CoordinatorState {
             {
                 self.note_for_wakeups(&id, None);
             }
-            self.set_deadline(Timer::Group(id), at);
+            self.timers.set(Timer::Group(id), at);
         }
-        for RowChange { key: id, before, exists } in self.group_configs.commit() {
+        for RowChange { key: id, before, exists } in self.group_configs.commit_changes() {
             let [old, new] = [before.is_some(), exists].map(|exists| if exists { group_bytes(&id, 0) } else { 0 });
             self.usage.change(StateKind::Groups, old, new);
             self.note_for_wakeups(&id, None);
@@ -250,19 +261,19 @@ impl CoordinatorState {
 
     fn commit_offsets_and_windows(&mut self) {
         let mut added_or_removed = Vec::new();
-        for RowChange { key, before, exists } in self.offsets.commit() {
+        for RowChange { key, before, exists } in self.offsets.commit_changes() {
             let sizes = [before.as_ref(), self.offsets.get(&key)];
             let [old, new] = sizes.map(|stored| stored.map_or(0, |stored| offset_bytes(&key.0, &stored.position)));
             self.usage.change(StateKind::Offsets, old, new);
             added_or_removed.extend((before.is_some() != exists).then_some(key));
         }
-        for RowChange { key, before, exists } in self.windows.commit() {
+        for RowChange { key, before, exists } in self.windows.commit_changes() {
             let [old, new] = [before.is_some(), exists].map(|exists| if exists { window_bytes(&key.0) } else { 0 });
             self.usage.change(StateKind::Offsets, old, new);
             self.note_for_wakeups(&key.0, Some(key.1));
             added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
             let at = self.windows.get(&key).and_then(Window::deadline);
-            self.set_deadline(Timer::Locks(key), at);
+            self.timers.set(Timer::Locks(key), at);
         }
         for key in added_or_removed {
             if self.offsets.get(&key).is_some() || self.windows.get(&key).is_some() {
@@ -271,7 +282,7 @@ impl CoordinatorState {
                 self.by_part.remove(&(key.1, key.0));
             }
         }
-        if self.fragments.commit().iter().any(|change| change.before > Some(self.fragments_of(&change.key))) {
+        if self.fragments.commit_changes().iter().any(|change| change.before > Some(self.fragments_of(&change.key))) {
             self.note_free_ranges();
         }
     }
@@ -326,35 +337,22 @@ impl CoordinatorState {
 
     /// Returns the earliest deadline of all timers.
     pub fn deadline_mono_ms(&self) -> Option<i64> {
-        self.deadlines.first().map(|(at, _)| *at)
+        self.timers.deadlines.first().map(|(at, _)| *at)
     }
 
     /// Returns the expired timers without clearing them. A timer stays due until its state changes.
     pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
-        let due = self.deadlines.iter().take_while(|(at, _)| *at <= now_mono_ms);
+        let due = self.timers.deadlines.iter().take_while(|(at, _)| *at <= now_mono_ms);
         due.map(|(_, timer)| timer.clone()).collect()
     }
 
     /// Reschedules a timer whose step could not be stored. A later change of its state overrides this.
     pub fn postpone(&mut self, timer: Timer, at_mono_ms: i64) {
-        self.set_deadline(timer, Some(at_mono_ms));
-    }
-
-    fn set_deadline(&mut self, timer: Timer, at: Option<i64>) {
-        if self.timer_deadline(&timer) == at {
-            return;
-        }
-        if let Some(before) = self.deadline_of.remove(&timer) {
-            self.deadlines.remove(&(before, timer.clone()));
-        }
-        if let Some(at) = at {
-            self.deadlines.insert((at, timer.clone()));
-            self.deadline_of.insert(timer, at);
-        }
+        self.timers.set(timer, Some(at_mono_ms));
     }
 
     pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
-        self.deadline_of.get(timer).copied()
+        self.timers.deadline_of.get(timer).copied()
     }
 }
 

@@ -93,7 +93,10 @@ impl CoordinatorState {
             for part in decision.parts.values_mut() {
                 part.state = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
             }
-            coordinator.completing.put(decision.id.clone(), decision_id);
+            // The row outlives its decision's completion, without which no next transaction could have begun.
+            if coordinator.txns.get(&decision.id).is_none_or(|txn| txn.ongoing().is_none()) {
+                coordinator.completing.put(decision.id.clone(), decision_id);
+            }
             coordinator.pending_markers.put(decision_id, decision);
         }
         coordinator.count_decided_offsets();
@@ -121,8 +124,7 @@ impl CoordinatorState {
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
             ongoing.since_mono_ms = now.mono_ms;
             self.advance_order_past(ongoing.number);
-            self.open_count = self.open_count.saturating_add(1);
-            self.set_deadline(Timer::Txn(id.clone()), txn.deadline_mono_ms());
+            self.timers.set(Timer::Txn(id.clone()), txn.deadline_mono_ms());
         }
         self.txns = txns.into_iter().collect();
     }
@@ -148,7 +150,7 @@ impl CoordinatorState {
     }
 
     /// Compares a transaction that is open in `part`'s log with the state, and reopens it if only its row was lost.
-    /// This runs before any listener opens, so that no orphan can hold back a last stable offset.
+    /// This runs before any request is read, so that no orphan can hold back a last stable offset.
     pub fn reconcile(&mut self, open: Producer, part: PartitionId, now: Now) -> Reconciled {
         let Some(id) = self.owner_of(open.id).cloned() else {
             return Reconciled::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };

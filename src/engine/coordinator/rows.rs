@@ -146,7 +146,8 @@ impl Rows {
 
     pub fn clear(&mut self) {
         if !self.is_empty() {
-            *self = Self::default();
+            self.unstaged.clear();
+            self.changes.drain().for_each(drop);
         }
     }
 }

@@ -150,8 +150,7 @@ impl CoordinatorState {
             Addition::Parts(parts) => parts.iter().copied().filter(is_new).collect(),
             Addition::Group(_) => Vec::new(),
         };
-        let mut first_ever: Vec<PartitionId> = parts.clone();
-        first_ever.retain(|part| self.flag_transactional(*part));
+        let first_ever = parts.iter().copied().filter(|part| self.flag_transactional(*part)).collect();
         if let Some(next) = next {
             self.put_txn(id, next);
         }
@@ -286,13 +285,13 @@ impl CoordinatorState {
 
     /// Stops the transaction's timer while an abort that fences its producer is in progress.
     pub fn pause_timeout(&mut self, id: &TransactionalId) {
-        self.set_deadline(Timer::Txn(id.clone()), None);
+        self.timers.set(Timer::Txn(id.clone()), None);
     }
 
     /// Restores the original deadline after that abort was abandoned.
     pub fn resume_timeout(&mut self, id: &TransactionalId) {
         let at = self.txns.get(id).and_then(Txn::deadline_mono_ms);
-        self.set_deadline(Timer::Txn(id.clone()), at);
+        self.timers.set(Timer::Txn(id.clone()), at);
     }
 
     /// Commits or aborts transaction `number` of `id`. Its row, its offsets and its pending markers are stored in one
@@ -464,11 +463,6 @@ impl CoordinatorState {
 
     pub fn open_transactions(&self) -> impl Iterator<Item = (&TransactionalId, &Txn, &Ongoing)> {
         self.txns.iter().filter_map(|(id, txn)| txn.ongoing().map(|ongoing| (id, txn, ongoing)))
-    }
-
-    /// Returns the number of transactions that are open or wait for their markers.
-    pub fn active_transactions(&self) -> usize {
-        self.open_count.saturating_add(self.completing.len())
     }
 
     /// Whether the id still waits for the markers of its last decision (T-020).

@@ -72,6 +72,13 @@ impl<K, V> SortedMap<K, V> {
         self.release_memory();
     }
 
+    /// Removes all entries, in order. It keeps the room of one chunk.
+    pub fn drain(&mut self) -> impl Iterator<Item = (K, V)> {
+        self.len = 0;
+        let (mut earlier, mut last) = (mem::take(&mut self.earlier).into_iter().flatten(), self.last.drain(..));
+        std::iter::from_fn(move || earlier.next().or_else(|| last.next()))
+    }
+
     pub fn iter(&self) -> Iter<'_, K, V> {
         let range = Range { front: slice::Iter::default(), middle: self.earlier.iter(), back: self.last.iter() };
         Iter { range, left: self.len }

@@ -23,6 +23,7 @@ enum Change {
     PopLast,
     AddToAll,
     Clear,
+    Drain,
     Clone,
 }
 
@@ -43,6 +44,7 @@ fn change() -> impl Strategy<Value = Change> {
         3 => Just(Change::PopLast),
         2 => Just(Change::AddToAll),
         1 => Just(Change::Clear),
+        1 => Just(Change::Drain),
         3 => Just(Change::Clone),
     ]
 }
@@ -84,6 +86,7 @@ fn apply(ours: &mut SortedMap<u16, Value>, theirs: &mut BTreeMap<u16, Value>, ch
             ours.clear();
             theirs.clear();
         }
+        Change::Drain => assert!(ours.drain().eq(std::mem::take(theirs))),
         Change::Clone => *ours = ours.clone(),
     }
 }

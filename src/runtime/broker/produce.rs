@@ -41,7 +41,7 @@ pub struct AppendRefusal {
 const MAX_VERIFICATIONS: u32 = 3;
 
 impl Broker {
-    /// Stores the batches of one request after those of the connection's earlier requests, and lets one flush cover them.
+    /// Stores the batches of one request after those of the connection's earlier requests.
     /// Requests must be polled for the first time in the order in which they arrived.
     ///
     /// `prepare` runs when the earlier batches are in their mailboxes, and is told whether the request had to queue for
@@ -64,7 +64,6 @@ impl Broker {
         };
         let mut stored = pin!(join_all(prepare(has_queued).await?));
         let stored = poll_fn(|context| {
-            let _one_flush = self.router.partitions.commits().batching();
             let polled = stored.as_mut().poll(context);
             // Every batch is in its mailbox now, so the connection's next request may proceed.
             turn = None;

@@ -1,5 +1,7 @@
 //! Passes each command to the method that decides it.
 
+use std::sync::Arc;
+
 use super::{Coordinator, Effects};
 use crate::engine::txn::TxnClaim;
 use crate::engine::txn::end::{EndCause, Resolution};
@@ -8,8 +10,8 @@ use crate::engine::{Now, Producer, ReplyTo};
 use crate::runtime::messages::{Command, Reply};
 
 impl Coordinator {
-    pub(super) fn dispatch(&mut self, to: ReplyTo, command: &Command, now: Now, effects: &mut Effects) {
-        match command {
+    pub(super) fn dispatch(&mut self, to: ReplyTo, command: &Arc<Command>, now: Now, effects: &mut Effects) {
+        match &**command {
             Command::InitProducer { id: None, .. } => {
                 let id = self.state.allocate_producer_id();
                 effects.reply(to, Reply::Producer(Producer { id, epoch: 0 }));

@@ -22,7 +22,7 @@
 //!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery.rs`
 //!    writes the markers that are still pending.
 //! 5. **Complete and reply.** `complete_decisions` frees the id and publishes the offsets. `reply_to_waiting` sends the
-//!    reply, which `Router::deliver` hands to `Broker::end_txn`. A later commit removes the list of markers.
+//!    reply, which `Router::deliver` hands to `Broker::end_txn`. The next decision's commit removes the list of markers.
 //!
 //! Steps 2 to 5 emit [`Event`]s, which log lines, metrics, traces and the console's history read. For a commit
 //! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
@@ -56,7 +56,7 @@ use crate::runtime::messages::{
 #[derive(Debug, Clone)]
 pub(super) struct EndRequest {
     /// The waiting caller and its command. A timeout has no caller, and a new producer is told to retry instead.
-    pub(super) caller: Option<(ReplyTo, Command)>,
+    pub(super) caller: Option<(ReplyTo, Arc<Command>)>,
     pub(super) resolution: Resolution,
     /// The client that is taking over the transactional id, if any.
     pub(super) client: Option<Arc<TxnClient>>,
@@ -67,7 +67,7 @@ impl Coordinator {
     pub(super) fn end_txn(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         claimed: TxnClaim<'_>,
         resolution: Resolution,
         now: Now,
@@ -411,7 +411,7 @@ impl Coordinator {
             let is_operator = request
                 .caller
                 .as_ref()
-                .is_some_and(|(_, command)| matches!(command, Command::AbortTxn { .. } | Command::Fault(_)));
+                .is_some_and(|(_, command)| matches!(**command, Command::AbortTxn { .. } | Command::Fault(_)));
             request.resolution.cause != EndCause::Client && !is_operator
         };
         let (mut kept, dropped): (Vec<EndRequest>, Vec<EndRequest>) =

@@ -55,7 +55,7 @@ const GROUP_RETRY_MS: i64 = 1_000;
 /// A request that deletes topics or groups ends its turn after about this many rows, and continues in another.
 const ROWS_PER_TURN: usize = 1_000;
 
-/// How long the removal of a completed decision waits to share another commit.
+/// How long the removal of a completed decision waits to share the commit of the next one.
 const REMOVE_DELAY_MS: i64 = 1_000;
 
 #[derive(Debug, Clone)]
@@ -142,7 +142,7 @@ pub struct CoordinatorTurn {
 /// A unit of work in a turn. On a full disk each step is stored or refused separately.
 #[derive(Debug, Clone)]
 enum Step {
-    Request(ReplyTo, Command),
+    Request(ReplyTo, Arc<Command>),
     /// The transaction's seals allow a decision.
     Decide(TransactionalId),
     TimeOut(TransactionalId),
@@ -160,22 +160,6 @@ enum Step {
     Upkeep,
     /// Replies `NotCoordinator` to waiting group members.
     Stop,
-}
-
-impl Step {
-    /// Whether the step is expected to write rows, so that `RemoveCompleted` can share its commit.
-    fn always_commits(&self) -> bool {
-        match self {
-            Self::Decide(_) | Self::RetireMarker(..) | Self::Checkpoint(..) | Self::MoveLogStart(_) => true,
-            Self::Request(_, command) => matches!(command, Command::Add { .. } | Command::StageOffsets(_)),
-            Self::TimeOut(_)
-            | Self::GroupTimer(_)
-            | Self::LockTimer(_)
-            | Self::RemoveCompleted(_)
-            | Self::Upkeep
-            | Self::Stop => false,
-        }
-    }
 }
 
 /// The effects of a step. They are applied only after the step is stored.
@@ -343,6 +327,11 @@ impl Coordinator {
         self.disk_full.as_deref()
     }
 
+    /// Whether the next commit is expected to wait for no disk.
+    pub fn commits_quickly(&self) -> bool {
+        self.disk_full.is_none() && !self.store.next_commit_flushes()
+    }
+
     /// Lets the store do maintenance between turns. A full or busy store is not an error here.
     pub fn maintain(&mut self, idle: bool) -> Result<(), StoreError> {
         match self.store.checkpoint_if_due(idle) {
@@ -414,7 +403,8 @@ impl Coordinator {
         }
         if !self.completed.is_empty() {
             let by = *self.remove_by_mono_ms.get_or_insert(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
-            if by <= now.mono_ms || steps.iter().any(Step::always_commits) {
+            // A decision writes the same page of `meta.db` anyway.
+            if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
                 self.remove_by_mono_ms = None;
                 steps.extend(std::mem::take(&mut self.completed).into_iter().map(Step::RemoveCompleted));
             }
@@ -511,7 +501,9 @@ impl Coordinator {
     fn refuse(&mut self, step: &Step, now: Now) -> Effects {
         let mut effects = Effects::default();
         match step {
-            Step::Request(to, Command::ChangeAccess(..)) => effects.reply_result(*to, Err(Refusal::KafkaStorageError)),
+            Step::Request(to, command) if matches!(**command, Command::ChangeAccess(..)) => {
+                effects.reply_result(*to, Err(Refusal::KafkaStorageError));
+            }
             Step::Request(to, _) => effects.held.push(Outgoing::Reply(*to, Reply::Refused(Refusal::NotCoordinator))),
             Step::Decide(id) => effects.at_once = self.on_decision_refused(id, now),
             Step::RemoveCompleted(decision_id) => {

@@ -24,7 +24,7 @@ impl Coordinator {
     pub(super) fn init_producer(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         id: &TransactionalId,
         init: InitRequest,
         now: Now,
@@ -61,7 +61,7 @@ impl Coordinator {
     pub(super) fn add_to_txn(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         claimed: TxnClaim<'_>,
         addition: &Addition,
         now: Now,
@@ -151,7 +151,7 @@ impl Coordinator {
     pub(super) fn stage_offsets(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         stage: &StageOffsets,
         now: Now,
         effects: &mut Effects,

@@ -21,7 +21,7 @@ impl Coordinator {
     pub(super) fn abort_on_request(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         id: &TransactionalId,
         cause: EndCause,
         now: Now,
@@ -59,7 +59,7 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        let command = Command::WriteMarkers { mark: *mark, parts: vec![(part, to)] };
+        let command = Arc::new(Command::WriteMarkers { mark: *mark, parts: vec![(part, to)] });
         match self.state.check_admin_marker(mark, part) {
             Ok(AdminMarkerAction::PartitionOnly) => {
                 effects.at_once.push(Outgoing::Partition(part, PartitionMessage::AdminMarker { mark: *mark, to }));
@@ -88,7 +88,7 @@ impl Coordinator {
     pub(super) fn inject_fault(
         &mut self,
         to: ReplyTo,
-        command: &Command,
+        command: &Arc<Command>,
         fault: &CoordinatorFault,
         now: Now,
         effects: &mut Effects,

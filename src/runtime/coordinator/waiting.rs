@@ -1,5 +1,7 @@
 //! The requests that wait until their transactional id's decision is complete. `end_txn.rs` replies to them then.
 
+use std::sync::Arc;
+
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects};
 use crate::engine::{Now, Outcome, Refusal, ReplyTo, TransactionalId};
 use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, Reply};
@@ -30,14 +32,21 @@ pub(super) struct WaitingRequest {
 #[derive(Debug)]
 pub(super) enum OnCompletion {
     /// The request asked for `outcome`, and succeeds if that was the decision.
-    Succeed { outcome: Outcome, command: Command },
+    Succeed { outcome: Outcome, command: Arc<Command> },
     /// The request runs again.
-    Retry(Command),
+    Retry(Arc<Command>),
 }
 
 impl Coordinator {
     /// Makes a request wait for the id's decision to complete, and then run again.
-    pub(super) fn wait(&self, to: ReplyTo, command: &Command, id: &TransactionalId, now: Now, effects: &mut Effects) {
+    pub(super) fn wait(
+        &self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        id: &TransactionalId,
+        now: Now,
+        effects: &mut Effects,
+    ) {
         let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
         let waiting = WaitingRequest { to, on_completion: OnCompletion::Retry(command.clone()), until_mono_ms };
         effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });

@@ -169,6 +169,7 @@ impl Harness {
             self.sync_rows()?;
         }
         coordinator.commit();
+        self.part_settings.this_boot.record_reconciled()?;
         self.written = store.written();
         let part = |(part, (shared, lifecycle))| {
             (part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None })

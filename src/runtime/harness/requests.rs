@@ -60,7 +60,7 @@ pub(crate) fn at(offset: Offset) -> ConsumerOffset {
 impl Harness {
     pub(crate) fn send(&mut self, command: Command) -> ReplyTo {
         let to = self.next_reply_to();
-        self.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, command)));
+        self.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, command.into())));
         to
     }
 

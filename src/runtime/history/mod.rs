@@ -134,7 +134,8 @@ impl History {
 
     /// Records a transaction that was open at startup. Only its start time and partitions are known.
     fn found_open(&self, id: &TransactionalId, producer: Producer, open: &Ongoing) {
-        let began_us = self.now_us().saturating_sub(open.age_ms(self.clock.now()).saturating_mul(1_000));
+        let age_ms = open.age_ms(self.clock.now());
+        let began_us = self.now_us().saturating_sub(age_ms.saturating_mul(1_000));
         let mut timeline = Timeline::new(id.clone(), producer, open.started_wall_ms, began_us);
         open.parts.iter().for_each(|part| timeline.add_part(*part, 0));
         self.current().insert(open.number, Timeline { records: None, ..timeline }, self.max_bytes);
@@ -189,7 +190,7 @@ impl History {
     }
 
     fn now_us(&self) -> i64 {
-        i64::try_from(self.clock.exact().as_micros()).unwrap_or(i64::MAX)
+        i64::try_from(self.clock.latest().as_micros()).unwrap_or(i64::MAX)
     }
 }
 

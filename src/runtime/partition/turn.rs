@@ -137,7 +137,8 @@ impl PartitionOwner {
 
     /// Whether a turn with these messages does no more than one small write to the page cache.
     pub(super) fn is_light(&self, messages: &[PartitionMessage], now: Now) -> bool {
-        if self.postponed.is_some() {
+        // A round keeps its time for all its turns, and must not take the log's time back after a turn of the pool.
+        if self.postponed.is_some() || now < self.last_turn {
             return false;
         }
         let Some(bytes) = messages.iter().map(PartitionMessage::light_bytes).sum::<Option<usize>>() else {
@@ -269,7 +270,7 @@ impl PartitionOwner {
 
     /// Gives the batch its offset and leader epoch, and the broker's time if the topic uses LogAppendTime.
     fn assigned(&self, append: &Append, base_offset: i64, now: Now) -> AssignedBatch {
-        let assigned = AssignedBatch::new(&append.batch, base_offset, self.shared.leader_epoch);
+        let assigned = AssignedBatch::new(append.batch.clone(), base_offset, self.shared.leader_epoch);
         if append.timestamp_type == TimestampType::LogAppendTime { assigned.stamped(now.wall_ms) } else { assigned }
     }
 
@@ -320,7 +321,7 @@ impl PartitionOwner {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes = marker::write(marker, written.offset, self.shared.leader_epoch, now.wall_ms, stamped);
         let bytes = Bytes::copy_from_slice(&bytes);
-        buffer.batches.push(AssignedBatch::new(&bytes, written.offset, self.shared.leader_epoch));
+        buffer.batches.push(AssignedBatch::new(bytes, written.offset, self.shared.leader_epoch));
         buffer.counted.push(Counted::marker(marker.producer, marker.outcome));
         buffer.aborted.extend(written.aborted);
         buffer.marker_end = Some(self.engine.log_end());

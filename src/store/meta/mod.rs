@@ -68,6 +68,11 @@ pub trait CoordinatorStore: Send {
         Ok(false)
     }
 
+    /// SQLite flushes the header of its write-ahead log in the first commit after a checkpoint.
+    fn next_commit_flushes(&self) -> bool {
+        false
+    }
+
     /// Takes the last commit, encoded for the journal. `None` means that the write-ahead log itself must be flushed.
     fn take_redo(&mut self) -> Option<Vec<u8>> {
         None
@@ -174,6 +179,10 @@ impl CoordinatorStore for Meta {
         self.this_boot.record_commits(self.checksum.commits)?;
         self.written = self.written.saturating_add(1);
         Ok(self.written)
+    }
+
+    fn next_commit_flushes(&self) -> bool {
+        self.checkpointed == self.written
     }
 
     fn take_redo(&mut self) -> Option<Vec<u8>> {
@@ -347,6 +356,10 @@ impl CoordinatorStore for StoreWithReserve {
 
     fn reuse_wal(&mut self) -> Result<bool, StoreError> {
         self.store.reuse_wal()
+    }
+
+    fn next_commit_flushes(&self) -> bool {
+        self.store.next_commit_flushes()
     }
 
     fn take_redo(&mut self) -> Option<Vec<u8>> {

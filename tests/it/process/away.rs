@@ -198,7 +198,8 @@ fn a_copy_is_not_opened_before_it_is_whole() {
 fn a_stop_is_not_forgotten_on_the_way() {
     // Shutdown is requested both before and after the broker notices that the directory is missing.
     for waits in [false, true] {
-        let (mut server, data) = with_record();
+        // A shutdown waits for the flush of a new reserve, which can take long on a busy disk.
+        let (mut server, data) = set_so_with_record(&["storage.reserve_bytes=0"]);
         rename(&data, &server.dir().join("away"));
         if waits {
             eventually("a broker that starts over", || server.log().contains("starting over").then_some(()));

@@ -239,7 +239,7 @@ impl Edge {
         if let Some(check) = checked_apart(&exchange).or_else(|| implicit_add(&exchange)) {
             exchange.verifying = true;
             self.waiting.insert(to, exchange);
-            harness.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, check)));
+            harness.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, check.into())));
             return;
         }
         let outgoing = match &exchange.request {
@@ -256,9 +256,11 @@ impl Edge {
                     protocol: TxnProtocol::Classic,
                 };
                 let parts = vec![(*part, to)];
-                Outgoing::Coordinator(CoordinatorMessage::Request(to, Command::WriteMarkers { mark, parts }))
+                Outgoing::Coordinator(CoordinatorMessage::Request(to, Command::WriteMarkers { mark, parts }.into()))
             }
-            request => Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request, exchange.protocol))),
+            request => {
+                Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request, exchange.protocol).into()))
+            }
         };
         exchange.verifying = false;
         self.waiting.insert(to, exchange);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -155,8 +155,18 @@ impl Server {
             if let Some(status) = self.child.try_wait().unwrap() {
                 panic!("the broker ended ({status}) and said:\n{}", self.log());
             }
-            TcpStream::connect(self.address()).ok()
+            self.accepts().then_some(())
         });
+    }
+
+    /// On an empty directory the port opens before the broker serves. It closes a connection only once it has accepted it.
+    fn accepts(&self) -> bool {
+        let closed = TcpStream::connect(self.address()).and_then(|mut stream| {
+            stream.set_read_timeout(Some(PATIENCE))?;
+            stream.shutdown(Shutdown::Write)?;
+            stream.read_to_end(&mut Vec::new())
+        });
+        closed.is_ok()
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -255,7 +265,7 @@ impl Server {
                 assert!(status.code().is_some_and(|code| ![0, 101].contains(&code)), "the broker ended ({status})");
                 Some(false)
             }
-            None => TcpStream::connect(self.address()).ok().map(|_| true),
+            None => self.accepts().then_some(true),
         })
     }
 

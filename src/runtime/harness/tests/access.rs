@@ -48,7 +48,7 @@ fn a_change_needs_the_disk_whatever_the_durability() {
     for (command, needs) in
         [(create(&["t"]), FlushLevel::Disk), (delete.clone(), FlushLevel::Disk), (delete, FlushLevel::Configured)]
     {
-        let request = CoordinatorMessage::Request(harness.next_reply_to(), command);
+        let request = CoordinatorMessage::Request(harness.next_reply_to(), command.into());
         assert_eq!(harness.owner.as_mut().unwrap().turn(vec![request], harness.now).unwrap().needs, needs);
     }
 }

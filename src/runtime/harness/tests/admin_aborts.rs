@@ -23,7 +23,7 @@ impl Harness {
         let waiting: Vec<ReplyTo> = parts.iter().map(|(_, to)| *to).collect();
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(
             waiting[0],
-            Command::WriteMarkers { mark, parts },
+            Command::WriteMarkers { mark, parts }.into(),
         )));
         waiting
     }

@@ -56,7 +56,7 @@ fn a_repeated_marker_does_not_end_the_next_transaction_of_the_same_epoch() {
             let pending = harness.fake().load().pending_markers.len();
             // Only the rows that were flushed at the first reply survive.
             harness.cut_and_restart(PowerCut::LoseNothing, 0);
-            assert_eq!(pending, 0, "the add deleted the pending row, unflushed");
+            assert_eq!(pending, 1, "the row waits for the next decision");
             let _ = produced;
             assert_eq!(harness.markers(p).len(), 1, "{first:?}");
             assert_eq!(harness.last_stable(p), 2, "n+1 is open");
@@ -65,6 +65,40 @@ fn a_repeated_marker_does_not_end_the_next_transaction_of_the_same_epoch() {
             let visible = usize::from(first == Outcome::Commit);
             assert_eq!(harness.read_committed(p).len(), visible, "n as decided, n+1 aborted");
         }
+    }
+}
+
+#[test]
+fn a_decision_whose_row_outlives_it_does_not_hold_the_next_transaction() {
+    let (mut harness, p, q, a) = ready(HarnessOptions::default());
+    harness.add("a", a, &[p]);
+    harness.stage("a", a, "g", (q, 7));
+    assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
+    let load = |harness: &Harness| {
+        let groups = crate::config::Config::builtin().groups.config();
+        let state = crate::engine::coordinator::CoordinatorState::load(harness.fake().load(), &groups, harness.now);
+        (state.pending_decisions().count(), state.is_completing(&"a".into()))
+    };
+    assert_eq!(load(&harness), (1, true));
+    harness.add("a", a, &[q]);
+    assert_eq!(load(&harness), (1, false));
+}
+
+#[test]
+fn logs_without_unfinished_transactions_are_opened_at_startup_only_after_a_power_cut() {
+    let (mut harness, p, q, a) = ready(HarnessOptions::default());
+    harness.add("a", a, &[p]);
+    harness.produce("a", (a, 0), p);
+    assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
+    harness.add("a", a, &[q]);
+    harness.run_for(2_000);
+    let opened = |harness: &Harness| [p, q].map(|part| harness.parts[&part].lifecycle.is_loaded());
+    for _ in 0..2 {
+        harness.kill_and_restart();
+        assert_eq!(opened(&harness), [false, true]);
+        harness.cut_and_restart(PowerCut::LoseAll, 0);
+        assert_eq!(opened(&harness), [true, true]);
+        assert_eq!(harness.read_committed(p).len(), 1);
     }
 }
 
@@ -201,6 +235,7 @@ fn an_orphan_is_closed_so_that_no_last_stable_offset_hangs_on_it() {
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
     harness.db = crate::runtime::harness::Db::Fake(older);
+    crate::store::this_boot::forget(&harness.disk).unwrap();
     harness.kill_and_restart();
     assert_eq!(harness.last_stable(p), harness.high_watermark(p));
     let closed = *harness.markers(p).last().unwrap();

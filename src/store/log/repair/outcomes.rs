@@ -254,10 +254,11 @@ impl<'a> Outcomes<'a> {
             next_abort.filter(|entry| entry.last_offset < lost_end).map_or(otherwise, |_| Some(Outcome::Abort));
         let decided = self.state.decided.iter().filter(|it| it.producer_id == id && it.sealed_end > last);
         let decided = decided.min_by_key(|it| it.sealed_end).filter(|it| it.sealed_end <= first_lost);
+        let was_marked = stretch.losses.1.is_some() || ended_by < Offset::MAX;
         let outcome = match (decided, otherwise) {
-            // Startup writes this marker.
-            (Some(decided), None) => return Some(decided.outcome),
-            (Some(decided), Some(_)) => decided.outcome,
+            // Startup writes this marker. That is too late if a snapshot or the producer's next transaction follows.
+            (Some(decided), None) if !was_marked => return Some(decided.outcome),
+            (Some(decided), _) => decided.outcome,
             (None, _) if ended_by <= evidence.listed_end => Outcome::Commit,
             (None, Some(Outcome::Commit)) if lost_end <= evidence.listed_end => Outcome::Commit,
             // No record depends on the outcome, but the transaction must not stay open.

@@ -439,7 +439,19 @@ STORAGE = [
         "start. If they continue, raise storage.journal_bytes or use a faster disk.",
         [("sum by (instance) (rate(oncelog_journal_stalls_total{@}[~]))", "{{instance}}")],
         unit="ops",
-        width=24,
+        width=12,
+    ),
+    series(
+        "Rounds",
+        "Small requests that are ready at the same time are stored in one round, so under load there are fewer rounds "
+        "than requests. A stall is a round of 50 ms or more: writes to the page cache block, or the broker lacks CPU.",
+        [
+            ("sum by (instance) (rate(oncelog_rounds_total{@}[~]))", "{{instance}} rounds"),
+            ("sum by (instance) (rate(oncelog_coordinator_turns_total{@}[~]))", "{{instance}} coordinator turns"),
+            ("sum by (instance) (rate(oncelog_round_stalls_total{@}[~]))", "{{instance}} stalls"),
+        ],
+        unit="ops",
+        width=12,
     ),
 ]
 

@@ -1,0 +1,41 @@
+//! How often the owners run, which shows how many requests share a commit.
+
+use prometheus::{Error, IntCounter};
+
+use super::Metrics;
+use super::series::Registrar;
+
+#[derive(Debug)]
+pub(super) struct Rounds {
+    rounds: IntCounter,
+    stalls: IntCounter,
+    coordinator_turns: IntCounter,
+}
+
+impl Rounds {
+    pub(super) fn new(registrar: &Registrar) -> Result<Self, Error> {
+        Ok(Self {
+            rounds: registrar.counter("rounds_total", "Rounds in which small requests were stored together")?,
+            stalls: registrar.counter(
+                "round_stalls_total",
+                "Rounds that took 50 ms or longer, after which other threads do their writing for a while",
+            )?,
+            coordinator_turns: registrar
+                .counter("coordinator_turns_total", "Times the coordinator handled its waiting requests and timers")?,
+        })
+    }
+}
+
+impl Metrics {
+    pub fn round_ran(&self) {
+        self.rounds.rounds.inc();
+    }
+
+    pub fn round_stalled(&self) {
+        self.rounds.stalls.inc();
+    }
+
+    pub fn coordinator_turned(&self) {
+        self.rounds.coordinator_turns.inc();
+    }
+}

@@ -1,0 +1,153 @@
+//! A connection that is polled in rounds while its requests are small, and by its own task otherwise.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use parking_lot::Mutex;
+
+use super::Rounds;
+
+/// Lets a connection choose where it is polled. It begins on its own task.
+#[derive(Debug, Default)]
+pub struct Seat {
+    wants_round: AtomicBool,
+    /// Whether a round is running the current poll.
+    is_in_round: AtomicBool,
+    is_banned: AtomicBool,
+}
+
+impl Seat {
+    /// The next polls may be in rounds, so they must be short.
+    pub fn join_rounds(&self) {
+        self.wants_round.store(!self.is_banned.load(Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    /// Keeps a connection out of rounds for good, because even its small requests are much work.
+    pub fn avoid_rounds(&self) {
+        self.is_banned.store(true, Ordering::Relaxed);
+        self.wants_round.store(false, Ordering::Relaxed);
+    }
+
+    pub fn is_in_round(&self) -> bool {
+        self.is_in_round.load(Ordering::Relaxed)
+    }
+
+    /// Resolves on the connection's own task, where long work delays no other connection's commit.
+    pub async fn leave_rounds(&self) {
+        self.wants_round.store(false, Ordering::Relaxed);
+        poll_fn(|context| {
+            if !self.is_in_round() {
+                return Poll::Ready(());
+            }
+            context.waker().wake_by_ref();
+            Poll::Pending
+        })
+        .await;
+    }
+}
+
+type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+pub(super) struct Member {
+    rounds: Arc<Rounds>,
+    seat: Arc<Seat>,
+    /// `None` once it is complete or canceled.
+    work: Mutex<Option<Work>>,
+    /// The waker is that of the member's own task.
+    state: Mutex<(Schedule, Waker)>,
+}
+
+/// A member is due in at most one place, so two threads never poll it at a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Schedule {
+    Idle,
+    DueInRound,
+    DueOnTask,
+    Polled,
+    PolledAndWoken,
+    Complete,
+}
+
+/// Cancels the work when its task ends. Wakers may keep the member itself alive for longer.
+struct Membership(Arc<Member>);
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        let work = self.0.work.lock().take();
+        drop(work);
+    }
+}
+
+impl Rounds {
+    /// Runs `work` to its end, in the places that it chooses through `seat`.
+    pub async fn serve(self: Arc<Self>, seat: Arc<Seat>, work: Work) {
+        let state = Mutex::new((Schedule::DueOnTask, Waker::noop().clone()));
+        let membership = Membership(Arc::new(Member { rounds: self, seat, work: Mutex::new(Some(work)), state }));
+        poll_fn(|context| {
+            let member = &membership.0;
+            member.state.lock().1.clone_from(context.waker());
+            member.poll_if(Schedule::DueOnTask);
+            if member.state.lock().0 == Schedule::Complete { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+}
+
+impl Member {
+    pub(super) fn poll_in_round(self: &Arc<Self>) {
+        if self.poll_if(Schedule::DueInRound) {
+            let task = self.state.lock().1.clone();
+            task.wake();
+        }
+    }
+
+    /// Returns whether this poll has completed the work.
+    fn poll_if(self: &Arc<Self>, due: Schedule) -> bool {
+        match &mut self.state.lock().0 {
+            schedule if *schedule == due => *schedule = Schedule::Polled,
+            _ => return false,
+        }
+        self.seat.is_in_round.store(due == Schedule::DueInRound, Ordering::Relaxed);
+        let (waker, mut work) = (Waker::from(Arc::clone(self)), self.work.lock());
+        drop(work.take_if(|work| work.as_mut().poll(&mut Context::from_waker(&waker)).is_ready()));
+        let is_complete = work.is_none();
+        drop(work);
+        let next = if is_complete { Schedule::Complete } else { Schedule::Idle };
+        let before = std::mem::replace(&mut self.state.lock().0, next);
+        if before == Schedule::PolledAndWoken {
+            waker.wake();
+        }
+        is_complete
+    }
+}
+
+impl Wake for Member {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        let mut state = self.state.lock();
+        match state.0 {
+            Schedule::Idle => {}
+            Schedule::Polled => return state.0 = Schedule::PolledAndWoken,
+            Schedule::DueInRound | Schedule::DueOnTask | Schedule::PolledAndWoken | Schedule::Complete => return,
+        }
+        // The lock is released first, because the woken thread needs it at once.
+        if self.seat.wants_round.load(Ordering::Relaxed) {
+            state.0 = Schedule::DueInRound;
+            drop(state);
+            if self.rounds.offer_connection(self) {
+                return;
+            }
+            state = self.state.lock();
+        }
+        state.0 = Schedule::DueOnTask;
+        let task = state.1.clone();
+        drop(state);
+        task.wake();
+    }
+}

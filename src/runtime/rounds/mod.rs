@@ -1,0 +1,241 @@
+//! Runs small requests in rounds, on one thread that also waits for the sockets.
+//!
+//! A thread switch takes longer than most turns, and a commit or a write costs about the same for one request as for
+//! ten. So a *round* takes everything that is ready through these steps together:
+//!
+//! 1. The connections read their requests and put messages into mailboxes.
+//! 2. The coordinator validates the EndTxn requests and sends their seals. That stores nothing.
+//! 3. The partitions append and seal.
+//! 4. The coordinator stores all additions and decisions in one commit.
+//! 5. The partitions write the markers. Then the journal's writer is woken, so that one flush covers the round.
+//! 6. The connections write the responses that need no flush.
+//!
+//! A round only takes work that is short and waits for no disk. All other work, and whatever exceeds the size of a
+//! round, runs where it would without rounds: a connection on its own task, a partition in the pool, and the coordinator
+//! on its thread. That is how more cores are used.
+
+mod member;
+
+use std::future::poll_fn;
+use std::sync::{Arc, OnceLock};
+use std::task::{Poll, Waker};
+
+use parking_lot::Mutex;
+use tokio::runtime::{Handle, Runtime};
+
+use crate::clock::Clock;
+use crate::engine::Now;
+use crate::runtime::coordinator::inbox::Additions;
+use crate::runtime::partitions::Slot;
+use crate::runtime::router::Router;
+use member::Member;
+pub use member::Seat;
+
+/// A round takes at most this many connections, and twice as many partitions in each step.
+const MAX_CONNECTIONS: usize = 64;
+/// A write to the page cache can stall. After turns that take this long, rounds leave all turns to the other threads
+/// for ten times that duration.
+const STALL_MS: i64 = 50;
+
+/// The work that waits for the next round.
+#[derive(Default)]
+pub struct Rounds {
+    queue: Mutex<Queue>,
+    /// The runtime of the rounds' thread.
+    runtime: OnceLock<Handle>,
+}
+
+#[derive(Default)]
+struct Queue {
+    connections: Vec<Arc<Member>>,
+    partitions: Vec<Arc<Slot>>,
+    has_coordinator: bool,
+    thread: Thread,
+}
+
+#[derive(Default)]
+enum Thread {
+    /// It has not started or was told to stop, so nothing is queued.
+    #[default]
+    Absent,
+    Asleep(Waker),
+    Awake,
+}
+
+impl Queue {
+    fn has_turns(&self) -> bool {
+        self.has_coordinator || !self.partitions.is_empty()
+    }
+
+    fn is_empty(&self) -> bool {
+        self.connections.is_empty() && !self.has_turns()
+    }
+}
+
+/// Queueing. If a method returns false, the caller passes the work to another thread.
+impl Rounds {
+    pub(super) fn offer_partition(&self, slot: &Arc<Slot>) -> bool {
+        self.offer(|queue| push_below(&mut queue.partitions, slot, 2 * MAX_CONNECTIONS))
+    }
+
+    pub(super) fn offer_coordinator(&self) -> bool {
+        self.offer(|queue| {
+            queue.has_coordinator = true;
+            true
+        })
+    }
+
+    fn offer_connection(&self, member: &Arc<Member>) -> bool {
+        self.offer(|queue| push_below(&mut queue.connections, member, MAX_CONNECTIONS))
+    }
+
+    fn offer(&self, add: impl FnOnce(&mut Queue) -> bool) -> bool {
+        let mut queue = self.queue.lock();
+        if matches!(queue.thread, Thread::Absent) || !add(&mut queue) {
+            return false;
+        }
+        if let Thread::Asleep(waker) = std::mem::replace(&mut queue.thread, Thread::Awake) {
+            drop(queue);
+            waker.wake();
+        }
+        true
+    }
+}
+
+fn push_below<T>(list: &mut Vec<Arc<T>>, item: &Arc<T>, limit: usize) -> bool {
+    let fits = list.len() < limit;
+    if fits {
+        list.push(Arc::clone(item));
+    }
+    fits
+}
+
+/// The thread.
+impl Rounds {
+    /// Accepts work from now on. `runtime` must be passed to [`run`] next.
+    pub fn open(&self, runtime: &Runtime) {
+        self.runtime.get_or_init(|| runtime.handle().clone());
+        self.queue.lock().thread = Thread::Awake;
+    }
+
+    /// The runtime with which sockets should be registered, so that a request wakes no other thread.
+    pub fn runtime(&self) -> Option<&Handle> {
+        self.runtime.get()
+    }
+
+    /// Accepts no more work. The thread ends after what is queued, and its sockets fail from then on.
+    pub fn close(&self) {
+        let before = std::mem::take(&mut self.queue.lock().thread);
+        if let Thread::Asleep(waker) = before {
+            waker.wake();
+        }
+    }
+
+    /// Waits for work. Returns false if there will be none.
+    async fn next(&self) -> bool {
+        poll_fn(|context| {
+            let mut queue = self.queue.lock();
+            if !queue.is_empty() || matches!(queue.thread, Thread::Absent) {
+                return Poll::Ready(!queue.is_empty());
+            }
+            queue.thread = Thread::Asleep(context.waker().clone());
+            Poll::Pending
+        })
+        .await
+    }
+}
+
+/// Runs rounds until [`Rounds::close`]. The connections' timers and blocking work stay with `workers`.
+pub fn run(runtime: &Runtime, workers: Handle, router: Arc<Router>, clock: Clock) {
+    let rounds = Arc::clone(&router.rounds);
+    let mut runner = Runner { router, clock, connections: Vec::new(), partitions: Vec::new(), stalled_mono_ms: 0 };
+    // This is a task, because waking the future of `block_on` takes a system call even on its own thread. It has no
+    // budget, which would run out in the middle of a round.
+    let task = runtime.spawn(tokio::task::coop::unconstrained(async move {
+        while runner.router.rounds.next().await {
+            runner.round(&workers);
+            if !runner.router.rounds.queue.lock().is_empty() {
+                // The requests that have arrived meanwhile join the next round.
+                tokio::task::yield_now().await;
+            }
+        }
+    }));
+    if let Err(error) = runtime.block_on(task) {
+        tracing::error!(%error, "internal error: the thread that runs small requests has ended");
+        rounds.close();
+    }
+}
+
+/// The state of the thread. Its lists are empty between steps, and are swapped with those of the queue.
+struct Runner {
+    router: Arc<Router>,
+    clock: Clock,
+    connections: Vec<Arc<Member>>,
+    partitions: Vec<Arc<Slot>>,
+    /// Until then, turns are left to the other threads. See [`STALL_MS`].
+    stalled_mono_ms: i64,
+}
+
+impl Runner {
+    fn round(&mut self, workers: &Handle) {
+        let _context = workers.enter();
+        self.poll_connections();
+        self.run_turns();
+        self.poll_connections();
+    }
+
+    fn poll_connections(&mut self) {
+        std::mem::swap(&mut self.connections, &mut self.router.rounds.queue.lock().connections);
+        self.connections.drain(..).for_each(|member| member.poll_in_round());
+    }
+
+    fn run_turns(&mut self) {
+        if !self.router.rounds.queue.lock().has_turns() {
+            return;
+        }
+        let router = Arc::clone(&self.router);
+        let (now, _one_flush) = (self.clock.now(), router.partitions.commits().batching());
+        if now.mono_ms < self.stalled_mono_ms {
+            return self.pass_on();
+        }
+        let mut ended_mono_ms = now.mono_ms;
+        for additions in [Additions::AfterSeals, Additions::Now] {
+            if self.run_owners(additions, now) {
+                ended_mono_ms = self.clock.mono_ms();
+            }
+        }
+        let took_ms = ended_mono_ms - now.mono_ms;
+        router.metrics().round_ran();
+        if took_ms >= STALL_MS {
+            router.metrics().round_stalled();
+            self.stalled_mono_ms = ended_mono_ms + 10 * took_ms.min(1_000);
+        }
+    }
+
+    /// Gives the coordinator a turn, and then each partition with messages. Returns whether there was any.
+    fn run_owners(&mut self, additions: Additions, now: Now) -> bool {
+        let router = &*self.router;
+        let has_coordinator = std::mem::take(&mut router.rounds.queue.lock().has_coordinator);
+        if has_coordinator {
+            router.coordinator.turn_in_round(additions, now, router);
+        }
+        std::mem::swap(&mut self.partitions, &mut router.rounds.queue.lock().partitions);
+        let has_partitions = !self.partitions.is_empty();
+        self.partitions.drain(..).for_each(|slot| router.partitions.turn_in_round(&slot, now, router));
+        has_coordinator || has_partitions
+    }
+
+    fn pass_on(&mut self) {
+        let mut queue = self.router.rounds.queue.lock();
+        std::mem::swap(&mut self.partitions, &mut queue.partitions);
+        let has_coordinator = std::mem::take(&mut queue.has_coordinator);
+        drop(queue);
+        self.partitions.drain(..).for_each(|slot| self.router.partitions.queue_turn(&slot));
+        if has_coordinator {
+            self.router.coordinator.wake_thread();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
