@@ -335,13 +335,13 @@ impl Segment {
         Ok(None)
     }
 
-    /// Discards trailing transaction index entries that are at or above `from` or match no marker.
+    /// Discards trailing transaction index entries that are at or above `from` or out of order.
+    ///
+    /// It must not look for their markers. `txn_indexes.rs` has done that, and one that lies behind damage cannot be found.
     pub(super) fn cut_aborted(&self, from: Offset) -> Result<(), StoreError> {
         let keeps = &mut |before: Option<&Aborted>, entry: &Aborted| {
             let rises = before.is_none_or(|before| before.last_offset < entry.last_offset);
-            let plausible = rises && entry.first_offset < entry.last_offset && entry.last_offset < from;
-            let marker = if plausible { self.batch_with(entry.last_offset, self.bytes())? } else { None };
-            Ok(marker.is_some_and(|marker| marker.is_control() && marker.producer_id == entry.producer_id))
+            Ok(rises && entry.first_offset < entry.last_offset && entry.last_offset < from)
         };
         self.aborted.cut(self.disk(), keeps)
     }

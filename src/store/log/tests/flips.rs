@@ -168,6 +168,25 @@ fn a_consumer_that_seeks_near_a_flipped_bit_gets_no_wrong_batch_and_no_gap() {
 }
 
 #[test]
+fn damage_before_a_marker_does_not_make_startup_forget_its_abort() {
+    let mut rig = Rig::new();
+    rig.append_data(1, 10, Some(7));
+    let length_at = rig.batches[0].len() + 9;
+    rig.append_data(1, 10, Some(7));
+    rig.append(rig.end(7, Outcome::Abort));
+    // Startup finds the batch after the snapshot through the offset index, and so does not meet the damage.
+    (0..4).for_each(|_| rig.append_data(1, 300, None));
+    rig.checkpoint();
+    rig.append_data(1, 10, None);
+    rig.sync();
+    let disk = rig.disk.killed();
+    flip(&disk, &paths(&disk, ".log")[0], length_at * 8);
+    let (log, ..) = rig.reopened(&disk, 0).unwrap();
+    assert_eq!(consume(&log.reader(), 0, log.next_offset()), (rig.batches[0].clone(), true));
+    assert_eq!(log.reader().aborted(0, 1, ReadMode::Block).unwrap().unwrap(), [(7, 0)]);
+}
+
+#[test]
 fn the_scrub_finds_every_flipped_bit_and_nothing_else() {
     for sample in [Sample::plain(), Sample::compacted()] {
         let unopened =
