@@ -117,11 +117,7 @@ class Run:
         self.stop_under_load(signal.SIGKILL)
         self.opens_whole(new, "old killed, new opens")
         self.stop_under_load(signal.SIGKILL)
-        if is_first_release(old):
-            print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
-        else:
-            self.opens_whole(old, "new killed, old opens")
-            self.stop_under_load(signal.SIGKILL)
+        print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
         self.opens_whole(new, "new opens after that")
         self.stop_under_load(signal.SIGTERM)
         self.opens_whole(old, "new stopped, old opens")

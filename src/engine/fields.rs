@@ -88,7 +88,11 @@ pub struct Writer(Vec<u8>);
 
 impl Writer {
     pub fn versioned(version: u8) -> Self {
-        let mut bytes = Vec::with_capacity(128);
+        Self::with_capacity(version, 128)
+    }
+
+    pub fn with_capacity(version: u8, capacity: usize) -> Self {
+        let mut bytes = Vec::with_capacity(capacity);
         bytes.push(version);
         Self(bytes)
     }
@@ -127,6 +131,17 @@ impl Writer {
 
     pub fn blob(&mut self, bytes: &[u8]) -> &mut Self {
         self.count(bytes.len()).raw(bytes)
+    }
+
+    /// Appends what `write` appends as one blob.
+    pub fn blob_of(&mut self, write: impl FnOnce(&mut Self)) -> &mut Self {
+        let start = self.count(0).0.len();
+        write(self);
+        let (before, blob) = self.0.split_at_mut(start);
+        if let Some(length) = before.last_chunk_mut() {
+            *length = u32::try_from(blob.len()).unwrap_or(u32::MAX).to_be_bytes();
+        }
+        self
     }
 
     pub fn text(&mut self, text: &str) -> &mut Self {

@@ -71,8 +71,8 @@ pub(super) fn group_configs(body: &[u8]) -> Option<GroupOverrides> {
 }
 
 /// Encodes the state of a transactional id. Its staged offsets are separate rows.
-pub(super) fn txn_bytes(txn: &Txn) -> Vec<u8> {
-    let mut out = Writer::versioned(TXN);
+pub(super) fn put_txn(out: &mut Writer, txn: &Txn) {
+    out.u8(TXN);
     out.i64(txn.producer.id).i16(txn.producer.epoch).i16(txn.last_epoch).i64(txn.previous_producer_id);
     out.i32(txn.timeout_ms).i64(txn.updated_wall_ms);
     match &txn.state {
@@ -86,11 +86,10 @@ pub(super) fn txn_bytes(txn: &Txn) -> Vec<u8> {
             for group in ongoing.groups.iter() {
                 out.text(group.as_str());
             }
-            &mut out
+            out
         }
         TxnState::Ended { outcome, started_wall_ms } => out.u8(2).u8(outcome_byte(*outcome)).i64(*started_wall_ms),
     };
-    out.finish()
 }
 
 pub(super) fn txn(body: &[u8]) -> Option<Txn> {
@@ -135,11 +134,10 @@ fn position(from: &mut Reader<'_>) -> Option<ConsumerOffset> {
     Some(ConsumerOffset { offset: from.i64()?, leader_epoch: from.i32()?, metadata: from.text()?.to_owned() })
 }
 
-pub(super) fn staged_bytes(staged: &StagedOffset) -> Vec<u8> {
-    let mut out = Writer::versioned(STAGED);
+pub(super) fn put_staged(out: &mut Writer, staged: &StagedOffset) {
+    out.u8(STAGED);
     out.u64(staged.order);
-    put_position(&mut out, &staged.position);
-    out.finish()
+    put_position(out, &staged.position);
 }
 
 pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
@@ -147,11 +145,10 @@ pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
     Some(StagedOffset { order: from.u64()?, position: position(&mut from)? })
 }
 
-pub(super) fn committed_bytes(committed: &StoredOffset) -> Vec<u8> {
-    let mut out = Writer::versioned(COMMITTED);
+pub(super) fn put_committed(out: &mut Writer, committed: &StoredOffset) {
+    out.u8(COMMITTED);
     out.u64(committed.order).i64(committed.at_wall_ms).i64(committed.expires_wall_ms.unwrap_or(-1));
-    put_position(&mut out, &committed.position);
-    out.finish()
+    put_position(out, &committed.position);
 }
 
 pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
@@ -161,8 +158,8 @@ pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
     Some(StoredOffset { order, at_wall_ms, expires_wall_ms, position: position(&mut from)? })
 }
 
-pub(super) fn pending_markers_bytes(markers: &PendingMarkers) -> Vec<u8> {
-    let mut out = Writer::versioned(PENDING_MARKERS);
+pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {
+    out.u8(PENDING_MARKERS);
     out.text(markers.id.as_str()).u64(markers.number).i64(markers.marker.id).i16(markers.marker.epoch);
     out.u8(outcome_byte(markers.outcome)).count(markers.parts.len());
     for (part, state) in &markers.parts {
@@ -170,7 +167,6 @@ pub(super) fn pending_markers_bytes(markers: &PendingMarkers) -> Vec<u8> {
     }
     // This field comes last because older releases stop reading after the list.
     out.i64(markers.decided_wall_ms);
-    out.finish()
 }
 
 pub(super) fn pending_markers(body: &[u8]) -> Option<PendingMarkers> {

@@ -8,6 +8,8 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
+use super::journal::BesideJournal;
+use super::recent;
 use super::redo::KnownRows;
 use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
 use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
@@ -86,26 +88,20 @@ impl Meta {
                 cache = CacheTrust::Assumed;
             }
         }
-        let mut db = Connection::open(root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
-        db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map_err(|e| sql_error("configure", &e))?;
-        // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
-        db.pragma_update(None, "page_size", 1024).map_err(|e| sql_error("configure", &e))?;
-        db.execute_batch("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
-             PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
-             PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
-        )
-        .map_err(|e| sql_error("configure", &e))?;
-        db.set_prepared_statement_cache_capacity(96);
+        let mut db = connect(&root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
         copied::refuse(&db, root, evidence)?;
         let migrated = schema::check(&db)?;
         // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
-        let stored = Checksum::verify(&db)?;
+        let (mut stored, left) = (Checksum::verify(&db)?, BesideJournal::read(&db)?);
         if left_running {
             truncate_wal(&db, &**disk)?;
         }
         // `checkpoint_birth` below flushes the commits before it.
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         schema::migrate(&mut db, migrated)?;
+        if let Some(mut left) = left.filter(|left| left.recent.count() > 0) {
+            left.fold(&db, &**disk, stored.get_or_insert_default())?;
+        }
         if evidence.was_stopped() {
             copied::remove_stop_file(&**disk)?;
         }
@@ -132,6 +128,20 @@ impl Meta {
         };
         Ok((meta, Boot { cache, ..boot }, wal))
     }
+}
+
+fn connect(path: &Path) -> Result<Connection, rusqlite::Error> {
+    let db = Connection::open(path)?;
+    db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+    // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
+    db.pragma_update(None, "page_size", 1024)?;
+    db.execute_batch(
+        "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
+         PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
+         PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
+    )?;
+    db.set_prepared_statement_cache_capacity(96);
+    Ok(db)
 }
 
 /// Flushes and evicts a file after an unclean shutdown, because the page cache may hold bytes that a failed flush lost.
@@ -200,7 +210,8 @@ fn begin(
     };
     let mut checksum = expected(stored, notes.as_ref(), clean);
     let starts = checksum.change_tables(&transaction, &[SCHEMA, "boot", "start"], || {
-        [STARTS, CLIENTS, MEMBERS, SHARES].into_iter().try_for_each(|table| transaction.execute_batch(table))?;
+        let tables = [STARTS, CLIENTS, MEMBERS, SHARES, recent::TABLE];
+        tables.into_iter().try_for_each(|table| transaction.execute_batch(table))?;
         Checksum::create_table(&transaction)?;
         let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
         store(&transaction, &starts, &cluster_id)?;

@@ -19,8 +19,10 @@ const TABLE: &str = "
 
 /// The definitions of the tables count as the rows of this one.
 pub(super) const SCHEMA: &str = "sqlite_schema";
-/// `birth` is left out because every release changes it to accept a copy, without a startup.
-const SUMMED_TABLES: &str = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT IN ('checksum', 'birth')";
+/// `birth` is left out because every release changes it to accept a copy, without a startup. Each row of `recent` has its
+/// own checksum.
+const SUMMED_TABLES: &str =
+    "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT IN ('checksum', 'birth', 'recent')";
 
 /// The row of the table `checksum`. A change is made to a copy, which replaces this value once it is committed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -194,7 +196,7 @@ pub(super) fn value_of(table: &str, row: &[ValueRef<'_>]) -> u64 {
 }
 
 /// A damaged schema makes sound statements fail in many ways. Only the system's own errors are not damage.
-fn unreadable(error: Error) -> StoreError {
+pub(super) fn unreadable(error: Error) -> StoreError {
     match error.sqlite_error_code() {
         Some(ErrorCode::SystemIoFailure | ErrorCode::OutOfMemory | ErrorCode::CannotOpen | ErrorCode::DiskFull) => {
             sql_error("check", &error)
@@ -203,6 +205,6 @@ fn unreadable(error: Error) -> StoreError {
     }
 }
 
-fn damaged(what: &str) -> StoreError {
+pub(super) fn damaged(what: &str) -> StoreError {
     StoreError::Damaged(format!("meta.db: {what}. The damage is in this file or in meta.db-wal: restore a backup"))
 }

@@ -166,8 +166,14 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     remove_stop_file(&disk)?;
     // A backup has no journal and needs none: whatever is in the journal was written to its own file first.
     let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
-    if !has_journal && journal::id(&db).map_err(failed)?.is_some() {
-        journal::retire(&db).map_err(failed)?;
+    match fold_recent(&db, &disk) {
+        Ok(()) if !has_journal && journal::id(&db).map_err(failed)?.is_some() => {
+            let transaction = db.unchecked_transaction().map_err(failed)?;
+            journal::retire(&db).and_then(|()| transaction.commit()).map_err(failed)?;
+        }
+        // The damage stays as it is, for startup and `oncelog verify` to report.
+        Ok(()) | Err(StoreError::Damaged(_)) => {}
+        Err(error) => return Err(error),
     }
     if let Some(mut checksum) = Checksum::read(&db)?.filter(|checksum| checksum.lost_commits().is_some()) {
         checksum.needed = 0;
@@ -183,6 +189,11 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
         db.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(())).map_err(failed)?;
     }
     db.close().map_err(|(_, error)| failed(error))
+}
+
+fn fold_recent(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
+    let Some(mut left) = journal::BesideJournal::read(db)? else { return Ok(()) };
+    left.fold(db, disk, &mut Checksum::read(db)?.unwrap_or_default())
 }
 
 /// Accepts the copy that a backup has just made, whose write-ahead log must have `log_bytes` of valid frames. If it has

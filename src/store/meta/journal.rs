@@ -1,34 +1,46 @@
 //! Replays the journal into `meta.db`, which stores the id of the journal in use and the number of the last applied
 //! commit.
 //!
-//! While a journal is in use, `user_version` is 2, so that a release that cannot replay it refuses the directory.
+//! While a journal is in use, `user_version` is 3, so that a release that cannot replay it or fold the recent commits
+//! refuses the directory.
 
 use std::sync::Arc;
 
 use rusqlite::types::ValueRef::Integer;
 use rusqlite::{Connection, ErrorCode};
 
-use super::checksum::{Checksum, SCHEMA};
+use super::checksum::{Checksum, SCHEMA, unreadable};
 use super::failure::write_error;
-use super::{Meta, redo, sql_error};
+use super::recent::Recent;
+use super::redo::{self, KnownRows};
+use super::{Meta, restart_wal, sql_error};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
+use crate::store::disk::Disk;
 use crate::store::journal::{JournaledRows, StoredJournal};
 use crate::store::this_boot::ThisBoot;
 
-/// `user_version` while a journal is in use. A later migration must skip this number.
-pub(super) const VERSION: i64 = 2;
+/// `user_version` while a journal is in use. A later migration must skip this number and the next constant's.
+pub(super) const VERSION: i64 = 3;
+/// The same for the releases without the table `recent`.
+const EARLIER_VERSION: i64 = 2;
 
 #[derive(Clone, Copy)]
-pub(super) struct JournalRow {
+struct JournalRow {
     id: u64,
-    /// The number of the last commit, so that replay skips the commits that `meta.db` already has.
+    /// The number of the last commit that is in the tables, so that a fold and a replay skip those up to it.
     applied: u64,
 }
 
 impl JournalRow {
-    pub(super) fn set_applied(self, db: &Connection, applied: u64, checksum: &mut Checksum) -> rusqlite::Result<Self> {
+    fn read(db: &Connection) -> rusqlite::Result<Self> {
+        let row = db.query_row("SELECT id, applied FROM journal", [], |row| Ok([row.get(0)?, row.get(1)?]));
+        let [id, applied] = row?.map(i64::cast_unsigned);
+        Ok(Self { id, applied })
+    }
+
+    fn set_applied(self, db: &Connection, applied: u64, checksum: &mut Checksum) -> rusqlite::Result<Self> {
         let columns = |applied: u64| [1, self.id, applied].map(|number| Integer(number.cast_signed()));
         db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([applied.cast_signed()])?;
         checksum.subtract("journal", &columns(self.applied));
@@ -37,23 +49,93 @@ impl JournalRow {
     }
 }
 
+fn version(db: &Connection) -> Result<i64, rusqlite::Error> {
+    db.query_row("PRAGMA user_version", [], |row| row.get(0))
+}
+
 /// The id of the journal in use.
 pub(super) fn id(db: &Connection) -> Result<Option<u64>, rusqlite::Error> {
-    if db.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0))? != VERSION {
+    if ![EARLIER_VERSION, VERSION].contains(&version(db)?) {
         return Ok(None);
     }
     db.query_row("SELECT id FROM journal", [], |row| Ok(Some(row.get::<_, i64>(0)?.cast_unsigned())))
 }
 
-/// Stores that no journal is in use.
+/// What `meta.db` holds only while a journal is in use.
+pub(super) struct BesideJournal {
+    row: JournalRow,
+    pub(super) recent: Recent,
+}
+
+/// A change that shares the transaction of a fold.
+pub(super) type Change<'a> = dyn Fn(&mut Checksum, &mut KnownRows) -> Result<(), rusqlite::Error> + 'a;
+
+impl BesideJournal {
+    /// Verifies what the last process has left, without changing anything.
+    pub(super) fn read(db: &Connection) -> Result<Option<Self>, StoreError> {
+        if version(db).map_err(unreadable)? != VERSION {
+            return Ok(None);
+        }
+        let row = JournalRow::read(db).map_err(unreadable)?;
+        Ok(Some(Self { row, recent: Recent::read(db, row.applied)? }))
+    }
+
+    /// Folds all recent commits. On a full disk it takes fewer at a time and checkpoints between them, so that it needs
+    /// no longer a write-ahead log than the largest of them would alone.
+    pub(super) fn fold(&mut self, db: &Connection, disk: &dyn Disk, stored: &mut Checksum) -> Result<(), StoreError> {
+        let mut count = self.recent.count();
+        while count > 0 {
+            let folded = change_tables(db, (Some(self), count), stored, &mut KnownRows::default(), None);
+            match folded.map_err(|error| write_error(disk, "fold of the recent commits", &error)) {
+                Ok(()) => count = count.min(self.recent.count()),
+                Err(StoreError::Full(_)) if restart_wal(db, disk)? => {}
+                Err(StoreError::Full(_)) if count > 1 => count /= 2,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Folds the oldest `count` recent commits and makes a further `commit`, in one transaction. After a failure, only `known`
+/// has changed.
+pub(super) fn change_tables(
+    db: &Connection,
+    (beside, count): (Option<&mut BesideJournal>, usize),
+    stored: &mut Checksum,
+    known: &mut KnownRows,
+    commit: Option<&Change<'_>>,
+) -> Result<(), rusqlite::Error> {
+    let (transaction, mut checksum) = (db.unchecked_transaction()?, *stored);
+    let commits = count as u64 + u64::from(commit.is_some());
+    checksum.commits = checksum.commits.saturating_add(commits);
+    beside.iter().try_for_each(|beside| beside.recent.fold(db, count, &mut checksum, known))?;
+    commit.map_or(Ok(()), |commit| commit(&mut checksum, known))?;
+    let row = beside.as_ref().map(|beside| beside.row.set_applied(db, beside.row.applied + commits, &mut checksum));
+    let row = row.transpose()?;
+    checksum.store(db)?;
+    transaction.commit()?;
+    *stored = checksum;
+    if let Some((beside, row)) = beside.zip(row) {
+        beside.row = row;
+        beside.recent.folded(count);
+    }
+    Ok(())
+}
+
+/// Stores that no journal is in use. All commits must be folded, and the caller must have begun a transaction.
 pub(super) fn retire(db: &Connection) -> Result<(), rusqlite::Error> {
+    if version(db)? == VERSION {
+        db.execute_batch("DELETE FROM recent")?;
+    }
     db.execute_batch("PRAGMA user_version = 1")
 }
 
 fn begin(db: &Connection, id: u64) -> Result<(), rusqlite::Error> {
     db.execute_batch(
         "CREATE TABLE IF NOT EXISTS journal (one INTEGER PRIMARY KEY CHECK (one = 1), id INTEGER NOT NULL,
-             applied INTEGER NOT NULL)",
+             applied INTEGER NOT NULL);
+         DELETE FROM recent",
     )?;
     db.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
     db.pragma_update(None, "user_version", VERSION)
@@ -70,16 +152,14 @@ impl Meta {
             Some(_) => failed(error),
         };
         let transaction = self.db.transaction().map_err(failed)?;
-        let row = transaction.query_row("SELECT id, applied FROM journal", [], |row| Ok([row.get(0)?, row.get(1)?]));
-        let [id, applied] = row.map_err(failed)?.map(i64::cast_unsigned);
-        let mut row = JournalRow { id, applied };
-        let (mut checksum, mut known) = (self.checksum, redo::KnownRows::default());
-        journal_groups.each_redo(|commit| match redo::number(commit) {
+        let mut row = JournalRow::read(&transaction).map_err(failed)?;
+        let (mut checksum, mut known) = (self.checksum, KnownRows::default());
+        journal_groups.each_redo(|commit| match redo::split(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
-            Some(number) if number <= row.applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
-            Some(number) if number <= row.applied.saturating_add(1) => {
+            Some((number, _)) if number <= row.applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
+            Some((number, statements)) if number <= row.applied.saturating_add(1) => {
                 checksum.commits = checksum.commits.saturating_add(u64::from(number > row.applied));
-                redo::execute(&transaction, commit, &mut checksum, &mut known).map_err(refused)?;
+                redo::execute(&transaction, statements, &mut checksum, &mut known).map_err(refused)?;
                 row = row.set_applied(&transaction, row.applied.max(number), &mut checksum).map_err(refused)?;
                 Ok(())
             }
@@ -123,7 +203,7 @@ impl JournaledRows for Meta {
 
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {
         self.store_journal_id(id).map_err(|error| write_error(&*self.disk, "journal", &error))?;
-        self.journal = id.map(|id| JournalRow { id, applied: 0 });
+        self.journal = id.map(|id| BesideJournal { row: JournalRow { id, applied: 0 }, recent: Recent::default() });
         self.wal.sync()
     }
 

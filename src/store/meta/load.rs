@@ -2,6 +2,9 @@
 
 use rusqlite::Row;
 
+use super::checksum::Checksum;
+use super::journal::BesideJournal;
+use super::redo::KnownRows;
 use super::{Meta, body, sql_error};
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::recover::LoadedRows;
@@ -14,6 +17,14 @@ use crate::store::StoreError;
 impl Meta {
     /// Reads all rows. Fails with `Damaged` and the table's name if a row cannot be decoded.
     pub fn load(&self) -> Result<LoadedRows, StoreError> {
+        // The recent commits are folded only for the time of reading.
+        let failed = |error| sql_error("recent", &error);
+        let _rolled_back = self.db.unchecked_transaction().map_err(failed)?;
+        if let Some(BesideJournal { recent, .. }) = &self.journal {
+            recent
+                .fold(&self.db, recent.count(), &mut Checksum::default(), &mut KnownRows::default())
+                .map_err(failed)?;
+        }
         let marks = self.rows("mark", "SELECT producer_ids_end, next_part FROM mark", |row| {
             let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))

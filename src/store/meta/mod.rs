@@ -14,6 +14,7 @@ mod inspect;
 mod journal;
 mod load;
 mod quotas;
+mod recent;
 mod redo;
 mod schema;
 mod subscriptions;
@@ -24,7 +25,7 @@ pub use copied::{STOPPED, accept_backup, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
-use journal::JournalRow;
+use journal::{BesideJournal, change_tables};
 
 use std::path::Path;
 use std::sync::Arc;
@@ -98,7 +99,7 @@ pub trait CoordinatorStore: Send {
 /// 2. Recover (`journal.rs`): `journal_id`, `catch_up`, then `set_journal_id`. `catch_up` replays lost commits and ends
 ///    with `load` (`load.rs`), which reads all rows.
 /// 3. Commit (this file), in each turn: `commit`, called through [`StoreWithReserve`], then `take_redo` for the
-///    journal. `redo.rs` and `access.rs` turn the rows into SQL.
+///    journal. `redo.rs` and `access.rs` turn the rows into SQL, and `recent.rs` takes the small commits.
 /// 4. Checkpoint (this file): `checkpoint_if_due` between turns, and `reuse_wal` on a full disk. A backup reads
 ///    `wal_bytes`.
 /// 5. Shut down (this file): `close`.
@@ -111,9 +112,9 @@ pub struct Meta {
     /// The last commit after which the write-ahead log was measured.
     measured: u64,
     wal: WalFile,
-    /// The stored row, while a journal is in use.
-    journal: Option<JournalRow>,
+    journal: Option<BesideJournal>,
     redo: Option<Vec<u8>>,
+    /// The stored row, which does not count the recent commits.
     checksum: Checksum,
     known: redo::KnownRows,
     this_boot: Arc<ThisBoot>,
@@ -143,25 +144,56 @@ impl Meta {
     fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
-        self.db.prepare_cached("BEGIN")?.raw_execute()?;
-        let mut checksum = self.checksum.of_next_commit();
+        let (_, statements) = redo::split(&commit).ok_or(rusqlite::Error::InvalidQuery)?;
         let is_journaled = rows.changes().all(|(key, _)| is_journaled(key));
-        if !is_journaled {
-            access::write(&self.db, &*self.disk, rows, &mut checksum)?;
-            quotas::write(&self.db, rows, &mut checksum)?;
-            checksum.change_tables(&self.db, &[SCHEMA, "client_metrics", "boot"], || {
-                subscriptions::write(&self.db, rows)?;
-                boot::write_epoch(&self.db, rows)
-            })?;
+        let has_redo = is_journaled && self.journal.is_some();
+        let (db, disk, folds) = (&self.db, &*self.disk, self.recent_commits());
+        match &mut self.journal {
+            Some(BesideJournal { recent, .. }) if is_journaled && recent.has_room_for(statements) => {
+                recent.commit(db, number, statements)?;
+            }
+            beside => {
+                let commit = |checksum: &mut Checksum, known: &mut redo::KnownRows| {
+                    if !is_journaled {
+                        write_unjournaled(db, disk, rows, checksum)?;
+                    }
+                    redo::execute(db, statements, checksum, known)
+                };
+                change_tables(db, (beside.as_mut(), folds), &mut self.checksum, &mut self.known, Some(&commit))?;
+            }
         }
-        redo::execute(&self.db, &commit, &mut checksum, &mut self.known)?;
-        let journal = self.journal.map(|row| row.set_applied(&self.db, number, &mut checksum)).transpose()?;
-        checksum.store(&self.db)?;
-        self.db.prepare_cached("COMMIT")?.raw_execute()?;
-        (self.checksum, self.journal) = (checksum, journal);
-        self.redo = (journal.is_some() && is_journaled).then_some(commit);
+        self.redo = has_redo.then_some(commit);
         Ok(())
     }
+
+    fn recent_commits(&self) -> usize {
+        self.journal.as_ref().map_or(0, |beside| beside.recent.count())
+    }
+
+    /// This may checkpoint.
+    fn fold(&mut self) -> Result<(), StoreError> {
+        self.known = redo::KnownRows::default();
+        self.journal.as_mut().map_or(Ok(()), |beside| beside.fold(&self.db, &*self.disk, &mut self.checksum))
+    }
+
+    fn mark_clean(&self) -> Result<(), StoreError> {
+        let (db, mut checksum) = (&self.db, self.checksum);
+        let marked = db.unchecked_transaction().and_then(|transaction| {
+            checksum.change_tables(db, &["boot"], || db.execute_batch("UPDATE boot SET clean = 1"))?;
+            checksum.store(db)?;
+            journal::retire(db).and_then(|()| transaction.commit())
+        });
+        marked.map_err(|error| write_error(&*self.disk, "close", &error))
+    }
+}
+
+fn write_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: &mut Checksum) -> rusqlite::Result<()> {
+    access::write(db, disk, rows, checksum)?;
+    quotas::write(db, rows, checksum)?;
+    checksum.change_tables(db, &[SCHEMA, "client_metrics", "boot"], || {
+        subscriptions::write(db, rows)?;
+        boot::write_epoch(db, rows)
+    })
 }
 
 impl CoordinatorStore for Meta {
@@ -176,7 +208,7 @@ impl CoordinatorStore for Meta {
                 .map_err(|error| StoreError::Broken(format!("meta.db: rollback: {error}")))?;
         }
         applied?;
-        self.this_boot.record_commits(self.checksum.commits)?;
+        self.this_boot.record_commits(self.checksum.commits.saturating_add(self.recent_commits() as u64))?;
         self.written = self.written.saturating_add(1);
         Ok(self.written)
     }
@@ -203,18 +235,17 @@ impl CoordinatorStore for Meta {
     }
 
     fn reuse_wal(&mut self) -> Result<bool, StoreError> {
-        if self.wal_bytes()? == 0 {
-            return Ok(false);
+        // A commit that has to fold the recent ones may not fit into the log, although it would alone.
+        let (had_frames, had_commits) = (self.wal_bytes()? > 0, self.recent_commits());
+        match self.fold() {
+            Ok(()) | Err(StoreError::Full(_)) => {}
+            Err(error) => return Err(error),
         }
-        match checkpoint(&self.db, &*self.disk, "RESTART") {
-            Ok(()) => {
-                self.checkpointed = self.written;
-                Ok(true)
-            }
-            // The database file itself would have to grow, so the log cannot be reused.
-            Err(StoreError::Full(_)) => Ok(false),
-            Err(error) => Err(error),
+        let is_empty = restart_wal(&self.db, &*self.disk)? || self.wal_bytes()? == 0;
+        if is_empty {
+            self.checkpointed = self.written;
         }
+        Ok(had_frames && is_empty || self.recent_commits() < had_commits)
     }
 
     fn written(&self) -> u64 {
@@ -225,13 +256,15 @@ impl CoordinatorStore for Meta {
         wal_bytes(&self.db)
     }
 
-    fn close(self: Box<Self>) -> Result<(), StoreError> {
-        let Self { db, disk, mut checksum, .. } = *self;
+    fn close(mut self: Box<Self>) -> Result<(), StoreError> {
+        self.fold()?;
+        self.db.execute_batch("PRAGMA synchronous = FULL").map_err(|error| sql_error("close", &error))?;
+        match self.mark_clean() {
+            Err(StoreError::Full(_)) if restart_wal(&self.db, &*self.disk)? => self.mark_clean()?,
+            marked => marked?,
+        }
+        let Self { db, disk, .. } = *self;
         let failed = |error: rusqlite::Error| write_error(&*disk, "close", &error);
-        db.execute_batch("PRAGMA synchronous = FULL; BEGIN").map_err(failed)?;
-        checksum.change_tables(&db, &["boot"], || db.execute_batch("UPDATE boot SET clean = 1")).map_err(failed)?;
-        checksum.store(&db).map_err(failed)?;
-        journal::retire(&db).and_then(|()| db.execute_batch("COMMIT")).map_err(failed)?;
         crate::store::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
         truncate_wal(&db, &*disk)?;
@@ -278,6 +311,18 @@ fn wal_bytes(db: &Connection) -> Result<u64, StoreError> {
     let page: i64 = db.query_row("PRAGMA page_size", [], |row| row.get(0)).map_err(failed)?;
     let bytes = frames.saturating_mul(page.saturating_add(WAL_FRAME_HEADER)).saturating_add(WAL_HEADER);
     u64::try_from(bytes).map_err(|_| StoreError::Broken(format!("meta.db: a log of {frames} frames of {page} bytes")))
+}
+
+/// Checkpoints, so that the next commit overwrites the write-ahead log. Returns false if that frees nothing.
+fn restart_wal(db: &Connection, disk: &dyn Disk) -> Result<bool, StoreError> {
+    if wal_bytes(db)? == 0 {
+        return Ok(false);
+    }
+    match checkpoint(db, disk, "RESTART") {
+        // The database file itself would have to grow, so the log cannot be reused.
+        Err(StoreError::Full(_)) => Ok(false),
+        done => done.map(|()| true),
+    }
 }
 
 /// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut

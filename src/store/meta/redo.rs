@@ -1,5 +1,7 @@
-//! Encodes a commit as a list of numbered statements. SQLite runs the list at once, and again from the journal if its
-//! write-ahead log has lost the commit.
+//! Encodes a commit as a list of numbered statements. SQLite runs the list at once or when it is folded (`recent.rs`), and
+//! again from the journal if its write-ahead log has lost the commit.
+
+use std::cmp::Reverse;
 
 use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
@@ -8,13 +10,13 @@ use rusqlite::{Connection, Error};
 use self::Leaves::{Nothing, OnlyRow, Row};
 use super::body;
 use super::checksum::{Checksum, Selection, sum_of, value_of};
-use crate::engine::SortedMap;
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::engine::fields::{Reader, Writer};
+use crate::engine::{SortedMap, SortedSet};
 
 const VERSION: u8 = 1;
 
-/// A statement's number is stored in the journal, so new ones go at the end.
+/// A statement's number is stored, so new ones go at the end. From the third on, each two put and drop the rows of a table.
 #[derive(Clone, Copy)]
 enum Statement {
     Marks,
@@ -99,7 +101,7 @@ const SQL: [(Changed, Leaves, &str); 24] = [
 
 /// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = Writer::with_capacity(VERSION, rows.len().saturating_add(1).saturating_mul(128));
     out.u64(number);
     rows.unstaged().for_each(|id| add(&mut out, Statement::Unstage, &[id.as_str().into()]));
     for (key, value) in rows.changes() {
@@ -111,9 +113,82 @@ pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
     Ok(out.finish())
 }
 
-/// The number of an encoded commit.
-pub(super) fn number(commit: &[u8]) -> Option<u64> {
-    Reader::versioned(commit, VERSION)?.u64()
+/// Returns the number of an encoded commit, and its statements.
+pub(super) fn split(commit: &[u8]) -> Option<(u64, &[u8])> {
+    let mut from = Reader::versioned(commit, VERSION)?;
+    Some((from.u64()?, from.rest()))
+}
+
+const fn parameters(sql: &str) -> usize {
+    let (mut rest, mut count) = (sql.as_bytes(), 0);
+    while let [first, others @ ..] = rest {
+        (rest, count) = (others, count + (*first == b'?') as usize);
+    }
+    count
+}
+
+/// How many parameters of each statement are the key of its rows, and how many it has in all.
+#[expect(clippy::indexing_slicing, reason = "the compiler evaluates it")]
+const PARAMETERS: [(usize, usize); SQL.len()] = {
+    let (mut counts, mut at) = ([(0, 0); SQL.len()], 0);
+    while at < SQL.len() {
+        counts[at] = (parameters(SQL[at].0.1), parameters(SQL[at].2));
+        at += 1;
+    }
+    counts
+};
+
+/// A statement in its encoding.
+struct Encoded<'a> {
+    number: u8,
+    bytes: &'a [u8],
+    key: &'a [u8],
+}
+
+impl<'a> Encoded<'a> {
+    fn take(from: &mut Reader<'a>) -> Option<Self> {
+        let (bytes, number) = (from.rest(), from.u8()?);
+        let (in_key, in_all) = *PARAMETERS.get(usize::from(number))?;
+        let key = skip_values(from, in_key)?;
+        skip_values(from, in_all - in_key)?;
+        Some(Self { number, bytes: bytes.get(..bytes.len() - from.rest().len())?, key })
+    }
+
+    fn is(&self, statement: Statement) -> bool {
+        self.number == statement as u8
+    }
+}
+
+/// Returns the bytes that it has skipped.
+fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {
+    let bytes = from.rest();
+    (0..count).try_for_each(|_| value(from).map(drop))?;
+    bytes.get(..bytes.len() - from.rest().len())
+}
+
+/// Returns the statements without those whose effect a later one undoes. It also leaves out the removal of a decision
+/// above `last_decision`, the highest one in its table.
+pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Result<Vec<u8>, Error> {
+    let (mut from, mut all) = (Reader::new(statements), Vec::new());
+    while !from.is_empty() {
+        all.push(Encoded::take(&mut from).ok_or(Error::InvalidQuery)?);
+    }
+    let (mut changed, mut decisions, mut unstaged) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+    let mut is_needed = |statement: &Encoded<'_>, key| {
+        if statement.is(Statement::PutMarkers) || statement.is(Statement::DropMarkers) {
+            let id = value(&mut Reader::new(key)).and_then(|id| id.as_i64_or_null().unwrap_or(None));
+            // The ids fall, so reversed they are added at the end.
+            return decisions.insert(Reverse(id)) && (statement.is(Statement::PutMarkers) || id <= last_decision);
+        }
+        if statement.is(Statement::Unstage) {
+            return unstaged.insert(key);
+        }
+        let is_staged = statement.is(Statement::PutPending) || statement.is(Statement::DropPending);
+        let is_unstaged = is_staged && skip_values(&mut Reader::new(key), 1).is_some_and(|id| unstaged.contains(id));
+        !is_unstaged && changed.insert((statement.number / 2, key))
+    };
+    let needed: Vec<&[u8]> = all.iter().rev().filter(|it| is_needed(it, it.key)).map(|it| it.bytes).collect();
+    Ok(needed.into_iter().rev().collect::<Vec<_>>().concat())
 }
 
 /// What the rows that were written last count for in the checksum, by table and key. It spares a commit from reading each
@@ -151,15 +226,14 @@ fn key_columns(table: &str) -> Option<usize> {
     }
 }
 
-/// Runs an encoded commit inside the caller's transaction.
+/// Runs encoded statements inside the caller's transaction.
 pub(super) fn execute(
     db: &Connection,
-    commit: &[u8],
+    statements: &[u8],
     checksum: &mut Checksum,
     known: &mut KnownRows,
 ) -> Result<(), Error> {
-    let mut from = Reader::versioned(commit, VERSION).ok_or(Error::InvalidQuery)?;
-    from.u64();
+    let mut from = Reader::new(statements);
     let (mut values, mut key, mut next) = (Vec::with_capacity(9), Vec::with_capacity(MAX_KNOWN_KEY_BYTES), from.u8());
     while let Some(number) = next {
         let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
@@ -205,6 +279,12 @@ fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
     }
 }
 
+/// Adds a statement whose last parameter is a body.
+fn add_with_body(out: &mut Writer, statement: Statement, key: &[ValueRef<'_>], body: impl FnOnce(&mut Writer)) {
+    add(out, statement, key);
+    out.u8(3).blob_of(body);
+}
+
 fn value<'a>(from: &mut Reader<'a>) -> Option<ValueRef<'a>> {
     match from.u8()? {
         0 => Some(Null),
@@ -227,8 +307,8 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             add(out, Statement::PutMember, &[group.as_str().into(), id.as_str().into(), Blob(body)]);
         }
         (RowKey::Offset(group, part), RowValue::Offset(committed)) => {
-            let body = body::committed_bytes(committed);
-            add(out, Statement::PutOffset, &[group.as_str().into(), Integer(part.0), Blob(&body)]);
+            let key = [group.as_str().into(), Integer(part.0)];
+            add_with_body(out, Statement::PutOffset, &key, |out| body::put_committed(out, committed));
         }
         (RowKey::Window(group, part), RowValue::Window(row)) => {
             add(out, Statement::PutWindow, &[group.as_str().into(), Integer(part.0), Blob(&body::window_bytes(row))]);
@@ -237,24 +317,19 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             add(out, Statement::PutGroupConfigs, &[group.as_str().into(), Blob(&body::group_configs_bytes(configs))]);
         }
         (RowKey::Txn(id), RowValue::Txn(txn)) => {
-            add(out, Statement::PutTxn, &[id.as_str().into(), Blob(&body::txn_bytes(txn))])
+            add_with_body(out, Statement::PutTxn, &[id.as_str().into()], |out| body::put_txn(out, txn));
         }
         (RowKey::Client(id), RowValue::Client(client)) => {
             add(out, Statement::PutClient, &[id.as_str().into(), Blob(&body::client_bytes(client))])
         }
         (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {
-            let body = body::staged_bytes(staged);
-            add(
-                out,
-                Statement::PutPending,
-                &[txn.as_str().into(), group.as_str().into(), Integer(part.0), Blob(&body)],
-            );
+            let key = [txn.as_str().into(), group.as_str().into(), Integer(part.0)];
+            add_with_body(out, Statement::PutPending, &key, |out| body::put_staged(out, staged));
         }
-        (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(markers)) => add(
-            out,
-            Statement::PutMarkers,
-            &[Integer(decision_id.cast_signed()), Blob(&body::pending_markers_bytes(markers))],
-        ),
+        (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(markers)) => {
+            let key = [Integer(decision_id.cast_signed())];
+            add_with_body(out, Statement::PutMarkers, &key, |out| body::put_pending_markers(out, markers));
+        }
         (RowKey::LeaderEpoch, RowValue::LeaderEpoch(_))
         | (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))

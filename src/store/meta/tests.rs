@@ -1,6 +1,7 @@
 //! `meta.db` against a real file.
 
 mod flips;
+mod recent;
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -12,6 +13,7 @@ use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient
 use crate::engine::coordinator::offsets::StoredOffset;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, RowKey, RowValue};
+use crate::engine::fields::Writer;
 use crate::engine::group::{Group, GroupRow};
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
@@ -490,8 +492,13 @@ fn a_row_that_cannot_be_read_names_its_table() {
 
 #[test]
 fn bodies_cut_short_anywhere_are_refused() {
-    let (txn, markers) =
-        (body::txn_bytes(&txn(open_txn())), body::pending_markers_bytes(&markers(&[(1, 2), (3, 4)], Outcome::Commit)));
+    let bytes = |put: &dyn Fn(&mut Writer)| {
+        let mut out = Writer::versioned(0);
+        put(&mut out);
+        out.finish().split_off(1)
+    };
+    let txn = bytes(&|out| body::put_txn(out, &txn(open_txn())));
+    let markers = bytes(&|out| body::put_pending_markers(out, &markers(&[(1, 2), (3, 4)], Outcome::Commit)));
     assert!(body::txn(&txn).is_some() && body::pending_markers(&markers).is_some());
     assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
     let undated = markers.len() - 8;
@@ -678,7 +685,7 @@ fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
 }
 
 #[test]
-fn the_version_is_2_exactly_while_a_journal_is_in_use() {
+fn the_version_is_3_exactly_while_a_journal_is_in_use() {
     let ends: [fn(Meta, &Path); 3] = [
         |meta, _| Box::new(meta).close().unwrap(),
         |meta, root| {
@@ -698,9 +705,15 @@ fn the_version_is_2_exactly_while_a_journal_is_in_use() {
             let version: i64 = meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)).unwrap();
             (version, FILES.map(|name| root.path().join(name).exists()))
         };
-        let (meta, _) = start(root.path(), 1 << 20).unwrap();
-        assert_eq!(state(&meta), (2, [true; 2]));
+        let (mut meta, _) = start(root.path(), 1 << 20).unwrap();
+        assert_eq!(state(&meta), (3, [true; 2]));
+        meta.commit(&decision(Outcome::Commit)).unwrap();
         end(meta, root.path());
+        // An earlier release sees only the other tables, and would count a row of this one in its checksum.
+        let counts = "SELECT (SELECT count(*) FROM owed), (SELECT count(*) FROM recent)";
+        let db = boot::open_existing(root.path()).unwrap().unwrap();
+        assert_eq!(db.query_row(counts, [], |row| Ok([row.get(0)?, row.get(1)?])), Ok([1, 0]));
+        drop(db);
         assert_eq!(state(&open(root.path()).unwrap().0), (1, [false; 2]));
     }
 }

@@ -2,6 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
+mod full_meta;
+
 use std::io::Write;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

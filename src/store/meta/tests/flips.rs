@@ -21,7 +21,7 @@ struct Saved {
 }
 
 /// A startup flushes several times, which costs nothing in shared memory.
-fn directory() -> tempfile::TempDir {
+pub(super) fn directory() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
@@ -40,6 +40,7 @@ fn filled(root: &Path, journal_bytes: u64) -> (Meta, Journal) {
     commit_through(&mut journal, &mut meta, &put(every_row()));
     commit_through(&mut journal, &mut meta, &put(many));
     commit_through(&mut journal, &mut meta, &put([(offset(50, 0).0, RowValue::Offset(long))]));
+    meta.fold().unwrap();
     (meta, journal)
 }
 
@@ -128,6 +129,18 @@ fn in_a_killed_database() {
 }
 
 #[test]
+fn in_commits_that_are_checkpointed_but_not_folded() {
+    let saved = Saved::new(JOURNAL_BYTES, |mut meta, _| {
+        for first in 0..30 {
+            meta.commit(&put((first..first + 12).map(|part| offset(part, first)))).unwrap();
+        }
+        checkpoint(&meta.db, &*meta.disk, "TRUNCATE").unwrap();
+        state(&meta)
+    });
+    assert!(saved.check(META, 100).0 > 20);
+}
+
+#[test]
 fn in_the_write_ahead_log_without_a_journal() {
     assert!(Saved::new(0, go_on).check(META_WAL, 100).0 > 20);
 }
@@ -201,6 +214,8 @@ fn a_row_that_changes_or_vanishes_is_damage_and_verify_says_so() {
         "UPDATE offset SET part = 99 WHERE part = 3",
         "UPDATE mark SET producer_ids_end = 5",
         "UPDATE journal SET applied = 1",
+        "UPDATE recent SET body = zeroblob(length(body)) WHERE slot = 1",
+        "DELETE FROM recent WHERE slot = 0",
         "DROP TABLE acl",
         "ALTER TABLE part RENAME COLUMN snapshot_at TO snapshot_as",
     ] {
