@@ -153,6 +153,23 @@ pub trait Disk: Send + Sync {
     }
 }
 
+/// With at least this many files, one flush of the whole file system is cheaper than one for each.
+const SYNC_ALL_FILES: usize = if cfg!(simulator) { 2 } else { 32 };
+
+/// How a number of files are made durable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Flush {
+    Each,
+    /// With one [`Disk::sync_all`] after the last change.
+    Together,
+}
+
+impl Flush {
+    pub fn of(disk: &dyn Disk, files: usize) -> Self {
+        if files >= SYNC_ALL_FILES && disk.trusts_sync_all() { Self::Together } else { Self::Each }
+    }
+}
+
 /// Runs the `syncfs` calls of one disk.
 ///
 /// Linux reports a failed write-back to one call only, and the next one succeeds although the pages never reached the

@@ -13,7 +13,7 @@ use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::sorted::Entry::{Occupied, Vacant};
 use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::store::StoreError;
-use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
+use crate::store::disk::{Disk, Flush, TEMPORARY_SUFFIX};
 use crate::store::log::{Redo, displaced, stored_dir};
 
 /// The result of replay for one log.
@@ -88,9 +88,22 @@ fn apply(
     rows: &LoadedRows,
     ends: Ends,
 ) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
+    let logs = write(disk, stored, rows)?;
+    let flush = Flush::of(&**disk, logs.len());
+    let replayed = finish(logs, stored, ends, flush)?;
+    if flush == Flush::Each || disk.sync_all().is_ok() {
+        return Ok(replayed);
+    }
+    // The failure may be that of another program's file. Ours are written again, and each flush reports its own error.
+    finish(write(disk, stored, rows)?, stored, ends, Flush::Each)
+}
+
+type WrittenLogs = SortedMap<PartitionId, (Redo, ReplayedLog)>;
+
+fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Result<WrittenLogs, StoreError> {
     let topics: SortedMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
     let parts: SortedMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
-    let mut logs: SortedMap<PartitionId, (Redo, ReplayedLog)> = SortedMap::new();
+    let mut logs = WrittenLogs::new();
     let displaced = displaced(&**disk, &rows.topics)?;
     stored.each(&mut |entry| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
@@ -108,10 +121,19 @@ fn apply(
         replayed.end = end.offset;
         replayed.attempt(|| redo.write(end, batches))
     })?;
+    Ok(logs)
+}
+
+fn finish(
+    logs: WrittenLogs,
+    stored: &StoredJournal,
+    ends: Ends,
+    flush: Flush,
+) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     let finish = |(part, (redo, mut replayed)): (PartitionId, (Redo, ReplayedLog))| {
-        replayed.attempt(|| redo.finish(stored.tail))?;
+        replayed.attempt(|| redo.finish(stored.tail, flush))?;
         if ends == Ends::Store {
-            replayed.attempt(|| redo.store_end())?;
+            replayed.attempt(|| redo.store_end(flush))?;
         }
         Ok((part, replayed))
     };

@@ -15,7 +15,7 @@ use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
 use crate::engine::{Offset, SortedSet, TopicId};
 use crate::store::StoreError;
-use crate::store::disk::{Disk, TEMPORARY_SUFFIX, read_file};
+use crate::store::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
 use crate::store::log::checkpoint::{replace, write_epochs};
 use crate::store::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::store::log::continuity::check_sealed;
@@ -431,7 +431,7 @@ pub(super) fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, end: Off
     if !matches!(error, StoreError::Damaged(_)) || end <= facts.point.map_or(0, |point| point.synced_offset) {
         return error;
     }
-    match store_reached(location, facts.point, end) {
+    match store_reached(location, facts.point, end, Flush::Each) {
         Err(broken @ StoreError::Broken(_)) => broken,
         // A lack of resources must not hide the damage.
         Ok(()) | Err(_) => error,

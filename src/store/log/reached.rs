@@ -5,6 +5,7 @@
 
 use crate::engine::Offset;
 use crate::store::StoreError;
+use crate::store::disk::Flush;
 use crate::store::log::open::{list, parse_proven_end};
 use crate::store::log::segment::{LogDir, path_text, remove_if_there};
 use crate::store::log::{Log, RecoveryPoint};
@@ -14,12 +15,21 @@ impl Log {
     /// Records the end of a log that was just opened for the first time in this run. `point` must be durable. After a
     /// reload the log may end with a marker that journal replay would remove, so this must not be called then.
     pub fn store_reached(&self, point: Option<RecoveryPoint>) -> Result<(), StoreError> {
-        if self.next_offset == 0 { Ok(()) } else { store_reached(&self.shared.location, point, self.next_offset) }
+        if self.next_offset == 0 {
+            return Ok(());
+        }
+        store_reached(&self.shared.location, point, self.next_offset, Flush::Each)
     }
 }
 
-/// Durably records `end`, unless the recovery point or an earlier file proves as much. Outdated files are removed.
-pub(super) fn store_reached(location: &LogDir, point: Option<RecoveryPoint>, end: Offset) -> Result<(), StoreError> {
+/// Records `end`, unless the recovery point or an earlier file proves as much. Outdated files are removed, so a caller
+/// that flushes [`Flush::Together`] must keep its own proof of `end` until then.
+pub(super) fn store_reached(
+    location: &LogDir,
+    point: Option<RecoveryPoint>,
+    end: Offset,
+    flush: Flush,
+) -> Result<(), StoreError> {
     let synced = point.map_or(0, |point| point.synced_offset);
     let stored: Vec<Offset> = list(location)?.iter().filter_map(|name| parse_proven_end(name)).collect();
     let known = stored.iter().copied().fold(synced, Offset::max);
@@ -35,7 +45,7 @@ pub(super) fn store_reached(location: &LogDir, point: Option<RecoveryPoint>, end
             Err(error) => return Err(error),
         }
     }
-    if end > synced {
+    if end > synced && flush == Flush::Each {
         // A file that is there already may be from a startup that ended before this flush.
         location.sync_dir()?;
     }

@@ -21,7 +21,7 @@ use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::Disk;
+use crate::store::disk::{Disk, Flush};
 
 const WALK_BYTES: usize = 16 << 10;
 
@@ -74,9 +74,10 @@ impl Redo {
     }
 
     /// Truncates the log at its first unproven marker and flushes it.
-    pub fn finish(&self, tail: Tail) -> Result<(), StoreError> {
-        self.written.iter().try_for_each(Segment::sync)?;
-        if !self.row.transactional || is_in(Bug::UnprovenTailBelieved) {
+    pub fn finish(&self, tail: Tail, flush: Flush) -> Result<(), StoreError> {
+        let flushes = flush == Flush::Each;
+        self.written.iter().filter(|_| flushes).try_for_each(Segment::sync)?;
+        if !self.row.transactional || !flushes && tail == Tail::AsWritten || is_in(Bug::UnprovenTailBelieved) {
             return Ok(());
         }
         let names = list(&self.location)?;
@@ -92,7 +93,7 @@ impl Redo {
                 return self.cut(&segment, position, bases.rev());
             }
             // An earlier startup may have truncated the file and crashed before the flush.
-            if self.written.as_ref().is_none_or(|written| written.base != base) {
+            if flushes && self.written.as_ref().is_none_or(|written| written.base != base) {
                 segment.sync()?;
             }
         }
@@ -101,12 +102,12 @@ impl Redo {
 
     /// Records the log's end in the journal beside the log, because the journal is about to be retired. Call it after
     /// [`finish`](Self::finish).
-    pub fn store_end(&self) -> Result<(), StoreError> {
+    pub fn store_end(&self, flush: Flush) -> Result<(), StoreError> {
         if self.proven.offset <= self.row.point.map_or(0, |point| point.synced_offset) {
             return Ok(());
         }
         self.check_owner()?;
-        store_reached(&self.location, self.row.point, self.proven.offset)
+        store_reached(&self.location, self.row.point, self.proven.offset, flush)
     }
 
     /// Later segments are removed first, durably and from newest to oldest, because a gap between segments counts as
