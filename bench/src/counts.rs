@@ -29,7 +29,7 @@ const TURNS: &str = "coordinator turns";
 /// What a release build may need with one producer, whose transactions share nothing and so are all alike. Lower a
 /// limit when its count falls.
 const BUDGET: [(&str, f64); 5] =
-    [(INSTRUCTIONS, 400_000.0), (ALLOCATIONS, 200.0), (CLOCK_READS, 60.0), (WRITES, 29.0), (TURNS, 4.2)];
+    [(INSTRUCTIONS, 200_000.0), (ALLOCATIONS, 135.0), (CLOCK_READS, 42.0), (WRITES, 16.0), (TURNS, 4.2)];
 
 type Counts = BTreeMap<&'static str, f64>;
 

@@ -28,7 +28,7 @@ pub struct RequestBudget {
 
 /// A part of the budget with its own queue of waiters.
 #[derive(Debug)]
-struct BytePool {
+pub(super) struct BytePool {
     free: Arc<Semaphore>,
     bytes: usize,
 }
@@ -65,16 +65,14 @@ impl RequestBudget {
         if bytes <= SHORT_LOGIN_BYTES { BudgetPermit(None) } else { self.logins.take(bytes).await }
     }
 
-    pub(super) async fn frame(&self, bytes: usize) -> BudgetPermit {
-        let pool = if bytes <= SHORT_FRAME_BYTES { &self.short } else { &self.long };
-        pool.take(bytes).await
+    pub(super) fn for_frame(&self, bytes: usize) -> &BytePool {
+        if bytes <= SHORT_FRAME_BYTES { &self.short } else { &self.long }
     }
 
-    /// Reserves the memory that decoding allocates. The caller already holds the frame's permit and needs no third one,
-    /// so these waits cannot deadlock.
-    pub(super) async fn decoded(&self, bytes: usize) -> BudgetPermit {
-        let pool = if bytes <= SHORT_FRAME_BYTES { &self.decoded_short } else { &self.decoded };
-        pool.take(bytes).await
+    /// The pool for the memory that decoding allocates. The caller already holds the frame's permit and needs no third
+    /// one, so these waits cannot deadlock.
+    pub(super) fn for_decoding(&self, bytes: usize) -> &BytePool {
+        if bytes <= SHORT_FRAME_BYTES { &self.decoded_short } else { &self.decoded }
     }
 
     /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
@@ -95,10 +93,19 @@ impl BytePool {
         Self { free: Arc::new(Semaphore::new(bytes)), bytes }
     }
 
-    /// Reserves bytes in arrival order. A request larger than the pool takes all of it. The semaphore is never closed.
-    async fn take(&self, bytes: usize) -> BudgetPermit {
-        let permits = u32::try_from(bytes.min(self.bytes)).unwrap_or(u32::MAX);
-        BudgetPermit(Arc::clone(&self.free).acquire_many_owned(permits).await.ok())
+    /// A request larger than the pool takes all of it.
+    fn permits(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes.min(self.bytes)).unwrap_or(u32::MAX)
+    }
+
+    /// Reserves bytes in arrival order. The semaphore is never closed.
+    pub(super) async fn take(&self, bytes: usize) -> BudgetPermit {
+        BudgetPermit(Arc::clone(&self.free).acquire_many_owned(self.permits(bytes)).await.ok())
+    }
+
+    /// This overtakes nobody, because the first waiter is given all bytes that become free.
+    pub(super) fn try_take(&self, bytes: usize) -> Option<BudgetPermit> {
+        Arc::clone(&self.free).try_acquire_many_owned(self.permits(bytes)).ok().map(|permit| BudgetPermit(Some(permit)))
     }
 }
 

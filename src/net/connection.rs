@@ -2,6 +2,7 @@
 
 use super::close::CloseReason;
 use super::listener::Network;
+use super::pipeline::Pipeline;
 use super::requests::{self, FrameReader};
 use super::responses::{self, ResponseWriter};
 use super::session::SaslSession;
@@ -15,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The time at which a connection last read or wrote.
@@ -63,11 +64,14 @@ where
     R: AsyncRead + Unpin + Send,
     W: AsyncWrite + Unpin + Send,
 {
-    let activity = Activity::new();
-    let (sender, receiver) = mpsc::channel(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1));
-    let reading =
-        requests::read(FrameReader::new(read, &activity, &peer.state.presence), session, peer, net, sender, shutdown);
-    let writing = responses::write(write, receiver, peer, net, &activity);
+    let (activity, pipeline) = (Activity::new(), Pipeline::new(net.limits.max_ahead));
+    let reading = async {
+        let reader = FrameReader::new(read, &activity, &peer.state.presence);
+        let reason = requests::read(reader, session, peer, net, &pipeline, shutdown).await;
+        pipeline.close();
+        reason
+    };
+    let writing = responses::write(write, &pipeline, peer, net, &activity);
     tokio::pin!(reading, writing);
     let idle = async {
         activity.idle(net.limits.idle_timeout()).await;

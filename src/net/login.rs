@@ -131,8 +131,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     }
 
     async fn respond(&mut self, api: Api, version: i16, correlation_id: i32, body: &[u8]) -> Result<(), CloseReason> {
-        let head =
-            header::response(api, version, correlation_id, body.len()).ok_or(CloseReason::ResponseTooLong(api))?;
+        let mut head = bytes::BytesMut::new();
+        header::put_response(&mut head, api, version, correlation_id, body.len())
+            .ok_or(CloseReason::ResponseTooLong(api))?;
         self.send(&head, body).await
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A request passes through three files:
 //!
-//! 1. `connection` runs the reading and the writing half of a connection in one task.
+//! 1. `connection` runs the reading and the writing half of a connection in one task, with a `pipeline` between them.
 //! 2. `requests` classifies a frame by its first eight bytes, waits until the request may start, reserves memory in
 //!    `budget`, and only then reads the rest.
 //! 3. `responses` passes each request to `api` and writes the responses in request order.
@@ -18,6 +18,7 @@ mod limits;
 mod listener;
 mod login;
 mod observer;
+mod pipeline;
 mod requests;
 mod responses;
 mod secured;

@@ -4,21 +4,22 @@ use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::{Network, stopped};
+use super::pipeline::Pipeline;
 use super::session::SaslSession;
 use crate::api::lease::is_leased;
 use crate::api::presence::Presence;
 use crate::api::service::{Incoming, Peer};
-use crate::runtime::futures::{noting_wait, within};
+use crate::runtime::futures::{noting_wait, unless, when_woken, within};
 use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
-use crate::wire::{Api, Malformed, Order, guard, header, unacked};
+use crate::wire::{Api, Malformed, guard, header, unacked};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
 use std::mem::take;
-use std::sync::Arc;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The size of the read-ahead buffer. It lets one read fetch many small frames, and lets the reader see the end of the
@@ -39,8 +40,6 @@ pub(super) struct ReadyRequest {
     pub(super) has_waited: bool,
     /// When it became ready.
     pub(super) since: Instant,
-    /// Released when the response is written, which lets later requests start.
-    pub(super) permit: OwnedSemaphorePermit,
 }
 
 pub(super) enum FrameAction {
@@ -56,6 +55,13 @@ pub(super) enum FrameAction {
 }
 
 impl FrameAction {
+    pub(super) fn api(&self) -> Api {
+        match self {
+            Self::Dispatch { request, .. } => request.api,
+            Self::Respond { api, .. } => *api,
+        }
+    }
+
     /// Whether this is a request that a close does not cancel.
     pub(super) fn is_unacked(&self) -> bool {
         matches!(self, Self::Dispatch { request, .. } if is_unacked(request))
@@ -66,41 +72,34 @@ fn is_unacked(request: &Incoming) -> bool {
     request.api == Api::Produce && unacked::is_body(request.version, &request.body)
 }
 
-/// Whether a request is short work that gains from sharing a commit or a write with others.
+/// Whether a request is short work that gains from sharing a commit or a write with others, or is sent between those.
 fn is_light(api: Api, length: usize) -> bool {
     let writes = [Api::Produce, Api::AddPartitionsToTxn, Api::AddOffsetsToTxn, Api::TxnOffsetCommit, Api::EndTxn];
-    length <= LIGHT_FRAME_BYTES && writes.contains(&api)
+    length <= LIGHT_FRAME_BYTES && (writes.contains(&api) || api == Api::Heartbeat)
 }
 
-/// Reads requests until the connection closes, and passes each one on when it may start.
-///
-/// A fair semaphore with `max_ahead` permits keeps the order. A Produce takes one permit, so several can be pipelined.
-/// Any other request takes all permits, so it waits for every earlier response and blocks later requests (V-131). A
-/// frame stays in the socket until it has its permits.
+/// Reads requests until the connection closes, and passes each one on when it may start. A frame stays in the socket until
+/// the pipeline has room for it.
 pub(super) async fn read<R: AsyncRead + Unpin>(
     mut reader: FrameReader<'_, R>,
     mut session: Option<&mut SaslSession<'_>>,
     peer: &Peer,
     net: &Network,
-    ready: mpsc::Sender<ReadyRequest>,
+    pipeline: &Pipeline,
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
-    let max_ahead = usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1);
-    let permits = Arc::new(Semaphore::new(max_ahead));
     let mut is_last_unacked = false;
     peer.state.presence.set_aborts_before(net.service.abort_count());
-    let mut stopping = std::pin::pin!(stopped(&mut shutdown));
+    let mut stopping = pin!(when_woken(stopped(&mut shutdown)));
     let reason = loop {
-        let next = tokio::select! {
-            biased;
-            () = &mut stopping => return CloseReason::Stopping,
-            next = next_frame(&mut reader, peer, net, &permits) => next,
+        let Some(next) = unless(stopping.as_mut(), pin!(next_frame(&mut reader, peer, net, pipeline))).await else {
+            return CloseReason::Stopping;
         };
         let served = async {
-            let (length, kind, permit) = next?;
+            let (length, kind) = next?;
             if !is_light(kind.api(), length) {
                 peer.state.seat.leave_rounds().await;
-            } else if permits.available_permits() + permit.num_permits() == max_ahead {
+            } else if pipeline.is_idle() {
                 // No earlier request is left, which might be a heavy one that has not started.
                 peer.state.seat.join_rounds();
             }
@@ -108,7 +107,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 session.admit(kind.api(), length)?;
             }
             let (action, denial) = match (read_request(&mut reader, net, length, kind).await?, &mut session) {
-                // This request holds all permits, so earlier requests are complete and later ones stay unread.
+                // This request is alone in the pipeline, so earlier requests are complete and later ones stay unread.
                 (FrameAction::Dispatch { request, .. }, Some(session)) if SaslSession::handles(request.api) => {
                     let Incoming { api, version, correlation_id, .. } = request;
                     let (body, denial) = Box::pin(session.respond(request)).await?;
@@ -119,8 +118,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
             is_last_unacked = action.is_unacked();
             let has_waited = take(&mut reader.has_waited);
             let since = if has_waited { Instant::now() } else { reader.read_at };
-            let request = ReadyRequest { action, frame_bytes: length, has_waited, since, permit };
-            ready.send(request).await.map_err(|_| CloseReason::ClientClosed)?;
+            pipeline.push(ReadyRequest { action, frame_bytes: length, has_waited, since });
             denial.map_or(Ok(()), |denial| Err(CloseReason::Denied(denial)))
         };
         if let Err(reason) = served.await {
@@ -129,22 +127,19 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     };
     if is_last_unacked && matches!(reason, CloseReason::ClientClosed) {
         // A producer with acks=0 has left, and its last requests may take any time to be stored.
-        tokio::select! {
-            () = &mut stopping => return CloseReason::Stopping,
-            _all_done = permits.acquire_many(net.limits.max_ahead.max(1)) => {}
-        }
+        return unless(stopping, pin!(pipeline.idle())).await.map_or(CloseReason::Stopping, |()| reason);
     }
     reason
 }
 
-/// Classifies the next frame, and waits for its permits and for the end of a throttle time. The frame has no memory of
+/// Classifies the next frame, and waits for room in the pipeline and for the end of a throttle time. The frame has no memory of
 /// the budget yet, and shutdown ends the wait.
 async fn next_frame<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<'_, R>,
     peer: &Peer,
     net: &Network,
-    permits: &Arc<Semaphore>,
-) -> Result<(usize, FrameKind, OwnedSemaphorePermit), CloseReason> {
+    pipeline: &Pipeline,
+) -> Result<(usize, FrameKind), CloseReason> {
     if reader.ahead.is_empty() {
         let (filled, was_idle) = noting_wait(reader.fill()).await;
         filled?;
@@ -157,16 +152,13 @@ async fn next_frame<R: AsyncRead + Unpin>(
     let length = frame::length(reader.peek(0)?, &net.limits.frame)?;
     reader.fill_to(PREFIX_BYTES).await?;
     let kind = frame::classify(reader.peek(LENGTH_BYTES)?, length, &net.limits.frame)?;
-    let count = match kind.api().versions().order {
-        Order::Pipelined => 1,
-        Order::Exclusive => net.limits.max_ahead.max(1),
-    };
-    let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count), None).await?;
+    if !pipeline.has_room_for(kind.api()) {
+        reader.while_connected(pipeline.room_for(kind.api()), None).await?;
+    }
     while let Some(until) = peer.state.mute.take() {
         reader.stay_muted(until).await?;
     }
-    // The semaphore is never closed.
-    permit.map(|permit| (length, kind, permit)).map_err(|_| CloseReason::ClientClosed)
+    Ok((length, kind))
 }
 
 /// Reserves memory for the frame, reads it and checks that it is safe to decode.
@@ -178,10 +170,15 @@ async fn read_request<R: AsyncRead + Unpin>(
 ) -> Result<FrameAction, CloseReason> {
     let is_long = matches!(kind, FrameKind::LongProduce(_));
     let capacity = if is_long { KEPT_BYTES } else { length };
-    let queued_at = if reader.has_waited { Instant::now() } else { reader.read_at };
-    let (memory, has_queued) = noting_wait(reader.while_connected(net.budget.frame(capacity), None)).await;
-    let memory = memory?;
-    net.observer.queued(if has_queued { queued_at.elapsed() } else { Duration::ZERO });
+    let pool = net.budget.for_frame(capacity);
+    let (memory, queued) = match pool.try_take(capacity) {
+        Some(memory) => (memory, Duration::ZERO),
+        None => {
+            let queued_at = if reader.has_waited { Instant::now() } else { reader.read_at };
+            (reader.while_connected(pool.take(capacity), None).await?, queued_at.elapsed())
+        }
+    };
+    net.observer.queued(queued);
     let time = net.limits.frame_time(length);
     let max_bytes = net.limits.frame.max_bytes;
     let reading = async {
@@ -202,7 +199,11 @@ async fn read_request<R: AsyncRead + Unpin>(
         }
     };
     let (request, size) = parse_request(api, version, frame, net)?;
-    let decoded = reader.while_connected(net.budget.decoded(size.work_bytes), Some(&request)).await?;
+    let pool = net.budget.for_decoding(size.work_bytes);
+    let decoded = match pool.try_take(size.work_bytes) {
+        Some(decoded) => decoded,
+        None => reader.while_connected(pool.take(size.work_bytes), Some(&request)).await?,
+    };
     let memory = match unbound {
         Some(frame) => net.budget.lease([frame, decoded], length, size.decoded_bytes),
         None => RequestMemory::Decoded { _permit: decoded },
@@ -358,6 +359,12 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         frame.put((&mut self.ahead).take(length));
         while frame.len() < length {
             let missing = length.saturating_sub(frame.len());
+            // A read that leaves room shows that the socket is empty, which saves the call that would find nothing.
+            if missing < READ_AHEAD_BYTES {
+                self.fill().await?;
+                frame.put((&mut self.ahead).take(missing));
+                continue;
+            }
             let read = self.stream.read_buf(&mut (&mut frame).limit(missing)).await;
             self.read_at = self.activity.touch();
             match read {

@@ -1,12 +1,13 @@
 //! The writing half of a connection: starts each request and writes the responses in request order.
 //!
-//! [`write()`] drives the requests in flight, [`send`] frames their responses, and [`ResponseWriter`] writes the bytes
+//! [`write()`] drives the requests in flight, [`Output`] frames their responses, and [`ResponseWriter`] writes the bytes
 //! from memory or from segment files.
 
 use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::Network;
+use super::pipeline::Pipeline;
 use super::requests::{FrameAction, ReadyRequest};
 use crate::api::presence::{Hangup, Presence};
 use crate::api::service::{Handled, HandlerFuture, Peer, Piece};
@@ -14,9 +15,10 @@ use crate::runtime::futures::{noting_wait, within};
 use crate::runtime::log_reads::ReadAhead;
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
-use bytes::Buf;
+use bytes::{Buf, BytesMut};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use smallvec::SmallVec;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
@@ -27,42 +29,32 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 /// Starts requests as they arrive and writes their responses, until the reader has stopped and none is in flight.
 pub(super) async fn write<W: AsyncWrite + Unpin>(
     mut writer: ResponseWriter<W>,
-    mut requests: mpsc::Receiver<ReadyRequest>,
+    pipeline: &Pipeline,
     peer: &Arc<Peer>,
     net: &Network,
     activity: &Activity,
 ) -> CloseReason {
-    let mut in_flight = InFlightRequests::default();
-    let (mut pieces, mut more) = (VecDeque::new(), true);
-    while more || !in_flight.0.is_empty() {
-        tokio::select! {
-            biased;
-            () = in_flight.oldest_completed(), if !in_flight.0.is_empty() => {
-                match noting_wait(send(&mut writer, &mut in_flight, &mut pieces, net, activity)).await {
-                    (Err(end), _) => return end,
-                    (Ok(()), false) => {}
-                    (Ok(()), true) => {
-                        activity.touch();
-                        // These requests have waited for the client to read.
-                        if !requests.is_empty() {
-                            peer.state.presence.look();
-                        }
-                    }
-                }
+    let (mut in_flight, mut output) = (InFlightRequests::default(), Output::default());
+    while poll_fn(|context| in_flight.poll_responses(pipeline, peer, net, context)).await {
+        let now = activity.touch();
+        let (count, end) = output.frame(&mut in_flight, now, net);
+        let (written, has_waited) = noting_wait(writer.write(&mut output.pieces, now, net, activity)).await;
+        if let Some(end) = written.err().or(end) {
+            return end;
+        }
+        output.pieces.shrink_to(KEPT_PIECES);
+        in_flight.0.drain(..count).for_each(|(slot, _)| pipeline.release(slot.api));
+        if has_waited {
+            activity.touch();
+            // These requests have waited for the client to read.
+            if pipeline.has_ready() {
+                peer.state.presence.look();
             }
-            ready = requests.recv(), if more => match ready {
-                Some(ready) if is_given_up(&ready, peer) => {
-                    tracing::debug!(address = %peer.address, "a request is dropped, because its connection is closed");
-                }
-                Some(ready) => in_flight.0.push_back(start(ready, peer, net)),
-                None => more = false,
-            },
         }
     }
     CloseReason::ClientClosed
@@ -97,10 +89,10 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
         }
     };
     net.observer.started(api, ready.frame_bytes);
-    (RequestSlot { api, version, correlation_id, since: ready.since, memory, _permit: ready.permit }, state)
+    (RequestSlot { api, version, correlation_id, since: ready.since, memory }, state)
 }
 
-/// A request's position in the order of responses. Dropping it after the response is written releases its permit.
+/// A request's position in the order of responses.
 struct RequestSlot {
     api: Api,
     version: i16,
@@ -108,7 +100,6 @@ struct RequestSlot {
     since: Instant,
     /// Released as soon as the response is built, so a client that does not read cannot hold this memory.
     memory: Option<RequestMemory>,
-    _permit: OwnedSemaphorePermit,
 }
 
 enum RequestState {
@@ -121,77 +112,85 @@ enum RequestState {
 struct InFlightRequests(VecDeque<(RequestSlot, RequestState)>);
 
 impl InFlightRequests {
-    /// Polls every request until the oldest completes. Requests are first polled here, so they start in order.
-    async fn oldest_completed(&mut self) {
-        poll_fn(|context| {
-            for (slot, state) in &mut self.0 {
-                state.poll(context);
-                if matches!(state, RequestState::Done(_)) {
-                    slot.memory = None;
+    /// Starts the requests that are ready and polls all, in order. Returns true when the oldest is complete, and false when
+    /// none is left.
+    fn poll_responses(
+        &mut self,
+        pipeline: &Pipeline,
+        peer: &Arc<Peer>,
+        net: &Network,
+        context: &mut Context<'_>,
+    ) -> Poll<bool> {
+        self.0.iter_mut().for_each(|(slot, state)| state.poll(slot, context));
+        while !matches!(self.0.front(), Some((_, RequestState::Done(_)))) {
+            match ready!(pipeline.poll_next(context)) {
+                Some(ready) if is_given_up(&ready, peer) => {
+                    tracing::debug!(address = %peer.address, "a request is dropped, because its connection is closed");
+                    pipeline.release(ready.action.api());
                 }
+                Some(ready) => {
+                    let (mut slot, mut state) = start(ready, peer, net);
+                    state.poll(&mut slot, context);
+                    self.0.push_back((slot, state));
+                }
+                None if self.0.is_empty() => return Poll::Ready(false),
+                None => return Poll::Pending,
             }
-            if matches!(self.0.front(), Some((_, RequestState::Done(_)))) { Poll::Ready(()) } else { Poll::Pending }
-        })
-        .await;
+        }
+        Poll::Ready(true)
     }
 }
 
 impl RequestState {
-    fn poll(&mut self, context: &mut Context<'_>) {
+    fn poll(&mut self, slot: &mut RequestSlot, context: &mut Context<'_>) {
         if let Self::Running(handler) = self
             && let Poll::Ready(handled) = handler.as_mut().poll(context)
         {
-            *self = Self::Done(handled);
+            (*self, slot.memory) = (Self::Done(handled), None);
         }
     }
 }
 
-/// Writes the oldest responses that are complete with as few system calls as possible, up to the first request that
-/// closes the connection. `pieces` is an empty buffer.
-async fn send<W: AsyncWrite + Unpin>(
-    writer: &mut ResponseWriter<W>,
-    in_flight: &mut InFlightRequests,
-    pieces: &mut VecDeque<Piece>,
-    net: &Network,
-    activity: &Activity,
-) -> Result<(), CloseReason> {
-    let (now, mut count, mut end) = (activity.touch(), 0, None);
-    for (slot, state) in &mut in_flight.0 {
-        let RequestState::Done(handled) = state else { break };
-        let bytes = match std::mem::replace(handled, Handled::Nothing) {
-            Handled::Response(body) => push_response(pieces, slot, body),
-            Handled::WithFiles(body) => push_response(pieces, slot, body),
-            Handled::Nothing => Ok(0),
-            Handled::Close(reason) => Err(CloseReason::Refused(reason)),
-        };
-        match bytes {
-            Ok(bytes) => net.observer.responded(slot.api, now.duration_since(slot.since), bytes),
-            Err(reason) => {
-                end = Some(reason);
-                break;
+/// The responses of the next write.
+#[derive(Default)]
+struct Output {
+    pieces: VecDeque<Piece>,
+    /// Headers are split off this buffer, which is used again once they are written.
+    headers: BytesMut,
+}
+
+impl Output {
+    /// Adds the oldest responses that are complete, up to the first request that closes the connection. Returns their
+    /// number, and the reason for that close.
+    fn frame(&mut self, in_flight: &mut InFlightRequests, now: Instant, net: &Network) -> (usize, Option<CloseReason>) {
+        let mut count = 0;
+        for (slot, state) in &mut in_flight.0 {
+            let RequestState::Done(handled) = state else { break };
+            let bytes = match std::mem::replace(handled, Handled::Nothing) {
+                Handled::Response(body) => self.push(slot, body),
+                Handled::WithFiles(body) => self.push(slot, body),
+                Handled::Nothing => Ok(0),
+                Handled::Close(reason) => Err(CloseReason::Refused(reason)),
+            };
+            match bytes {
+                Ok(bytes) => net.observer.responded(slot.api, now.duration_since(slot.since), bytes),
+                Err(reason) => return (count, Some(reason)),
             }
+            count += 1;
         }
-        count += 1;
+        (count, None)
     }
-    writer.write(pieces, now, net, activity).await?;
-    pieces.shrink_to(KEPT_PIECES);
-    in_flight.0.drain(..count);
-    end.map_or(Ok(()), Err)
-}
 
-/// Appends the length, header and body of a response to `pieces`, and returns their size in bytes.
-fn push_response<P: Payload + Into<Piece>>(
-    pieces: &mut VecDeque<Piece>,
-    slot: &RequestSlot,
-    body: Vec<P>,
-) -> Result<usize, CloseReason> {
-    let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
-    let head = header::response(slot.api, slot.version, slot.correlation_id, body_bytes)
-        .ok_or(CloseReason::ResponseTooLong(slot.api))?;
-    let bytes = head.len().saturating_add(body_bytes);
-    pieces.push_back(head.into());
-    pieces.extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));
-    Ok(bytes)
+    /// Adds the length, header and body of a response, and returns their size in bytes.
+    fn push<P: Payload + Into<Piece>>(&mut self, slot: &RequestSlot, body: Vec<P>) -> Result<usize, CloseReason> {
+        let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
+        header::put_response(&mut self.headers, slot.api, slot.version, slot.correlation_id, body_bytes)
+            .ok_or(CloseReason::ResponseTooLong(slot.api))?;
+        let bytes = self.headers.len().saturating_add(body_bytes);
+        self.pieces.push_back(self.headers.split().freeze().into());
+        body.into_iter().filter(|piece| piece.size() > 0).for_each(|piece| self.pieces.push_back(piece.into()));
+        Ok(bytes)
+    }
 }
 
 /// The maximum number of pieces in one vectored write.
@@ -276,12 +275,10 @@ fn write_front<W: AsyncWrite + Unpin>(
     pieces: &mut VecDeque<Piece>,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<()>> {
-    let (mut slices, mut filled) = ([IoSlice::new(&[]); SLICES], 0);
-    for (slice, bytes) in slices.iter_mut().zip(pieces.iter().map_while(Piece::in_memory)) {
-        *slice = IoSlice::new(bytes);
-        filled += 1;
-    }
-    let mut written = ready!(Pin::new(stream).poll_write_vectored(context, slices.get(..filled).unwrap_or_default()))?;
+    let mut slices = SmallVec::<[IoSlice<'_>; KEPT_PIECES]>::new();
+    pieces.iter().map_while(Piece::in_memory).take(SLICES).for_each(|bytes| slices.push(IoSlice::new(bytes)));
+    let mut written = ready!(Pin::new(stream).poll_write_vectored(context, &slices))?;
+    drop(slices);
     if written == 0 {
         return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
     }

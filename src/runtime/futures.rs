@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use parking_lot::Mutex;
@@ -98,6 +99,42 @@ pub async fn noting_wait<T>(step: impl Future<Output = T>) -> (T, bool) {
         let polled = step.as_mut().poll(context).map(|done| (done, has_waited));
         has_waited = true;
         polled
+    })
+    .await
+}
+
+/// Awaits `step`, or returns `None` once `end` is complete, which is checked first.
+pub async fn unless<T>(mut end: Pin<&mut impl Future>, mut step: Pin<&mut impl Future<Output = T>>) -> Option<T> {
+    poll_fn(|context| match end.as_mut().poll(context) {
+        Poll::Ready(_) => Poll::Ready(None),
+        Poll::Pending => step.as_mut().poll(context).map(Some),
+    })
+    .await
+}
+
+/// Whether a future was woken since its last poll, and the task that awaits it.
+struct Flagged(AtomicBool, Mutex<Waker>);
+
+impl Wake for Flagged {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Release);
+        let task = self.1.lock().clone();
+        task.wake();
+    }
+}
+
+/// Awaits a rare event beside busy work, without polling it each time that the work is polled.
+pub async fn when_woken<T>(event: impl Future<Output = T>) -> T {
+    let (mut event, mut task) = (pin!(event), Waker::noop().clone());
+    let flagged = Arc::new(Flagged(AtomicBool::new(true), Mutex::new(task.clone())));
+    let waker = Waker::from(Arc::clone(&flagged));
+    poll_fn(|context| {
+        if !task.will_wake(context.waker()) {
+            task = context.waker().clone();
+            *flagged.1.lock() = task.clone();
+        }
+        let is_woken = flagged.0.load(Ordering::Acquire) && flagged.0.swap(false, Ordering::AcqRel);
+        if is_woken { event.as_mut().poll(&mut Context::from_waker(&waker)) } else { Poll::Pending }
     })
     .await
 }

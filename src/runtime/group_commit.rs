@@ -2,7 +2,7 @@
 //!
 //! * The coordinator queues a commit before it sends anything that depends on it. So a transaction's records follow the
 //!   row that allowed them, its markers follow its decision, and one flush covers both.
-//! * A partition queues a copy of a small append. It flushes a large one in its own file, and then queues only the new
+//! * A partition queues the batches of a small append. It flushes a large one in its own file, and then queues only the new
 //!   log end.
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
 
@@ -15,6 +15,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::clock::Clock;
 use crate::config::Durability;
 use crate::engine::PartitionId;
+use crate::engine::batch::AssignedBatch;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::{Metrics, SyncedFile};
 use crate::runtime::coordinator::{CoordinatorTurn, FlushLevel};
@@ -22,9 +23,10 @@ use crate::runtime::flush_queue::FlushQueue;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::PendingFlush;
 use crate::runtime::partition::published::{Availability, Published, SharedPartition};
+use crate::runtime::rounds::Runner;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::store::disk::{Disk, Flush};
 use crate::store::journal::{Group, Journal, Settlement};
 use crate::store::space::{Space, SpaceLevel};
 
@@ -32,8 +34,6 @@ use crate::store::space::{Space, SpaceLevel};
 const LAZY: Duration = Duration::from_millis(100);
 /// Files are settled after this long even if little was written.
 const SETTLE: Duration = Duration::from_secs(5);
-/// With at least this many files, one flush of the whole file system is cheaper than one for each.
-const SYNC_ALL_FILES: usize = if cfg!(simulator) { 2 } else { 32 };
 
 /// Flushes every commit that `meta.db` has written so far.
 pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
@@ -70,6 +70,8 @@ struct State {
     journal: Journal,
     /// The entry of the coordinator's last commit.
     rows_entry: u64,
+    /// The entry of its last commit that concerns groups.
+    groups_entry: u64,
     demand: Demand,
 }
 
@@ -139,7 +141,7 @@ impl Drop for Batching<'_> {
 impl GroupCommit {
     /// The journal must be empty.
     pub fn new(journal: Journal, storage: CommitStorage, clock: Clock, metrics: Arc<Metrics>) -> Self {
-        let state = Mutex::new(State { journal, rows_entry: 0, demand: Demand::default() });
+        let state = Mutex::new(State { journal, rows_entry: 0, groups_entry: 0, demand: Demand::default() });
         Self {
             storage,
             clock,
@@ -161,10 +163,14 @@ impl GroupCommit {
     /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
     #[must_use]
     pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
-        let CoordinatorTurn { mut at_once, mut held, markers, bulk, commits, redo, needs } = turn;
+        let CoordinatorTurn { mut at_once, mut held, heartbeats, concerns_groups, markers, bulk, commits, redo, needs } =
+            turn;
         let mut state = self.state.lock();
         if commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
             state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
+        }
+        if concerns_groups {
+            state.groups_entry = state.rows_entry;
         }
         for (part, requests) in markers {
             // A marker may be written before its decision is on disk only if recovery could truncate it again.
@@ -172,9 +178,13 @@ impl GroupCommit {
             let send = if bulk.contains(&part) { Outgoing::Bulk } else { Outgoing::Partition };
             if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
         }
-        let (entry, mut outbox) = (state.rows_entry, Vec::new());
+        let (entry, groups_entry, mut outbox) = (state.rows_entry, state.groups_entry, Vec::new());
         drop(state);
         held.into_iter().for_each(|outgoing| self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox));
+        heartbeats.into_iter().for_each(|reply| self.wait(groups_entry, Waiter::Outgoing(reply), &mut outbox));
+        if outbox.is_empty() {
+            return at_once;
+        }
         outbox.append(&mut at_once);
         outbox
     }
@@ -233,10 +243,8 @@ impl GroupCommit {
     ) -> Option<PendingFlush> {
         let is_gone = shared.published().availability == Availability::Gone;
         let mut state = self.state.lock();
-        let Some(batches) = written.batches.take().filter(|batches| !is_gone && state.journal.accepts(batches.len()))
-        else {
-            return Some(written);
-        };
+        let fits = |batches: &Vec<AssignedBatch>| !is_gone && state.journal.accepts(AssignedBatch::size_of(batches));
+        let Some(batches) = written.batches.take().filter(fits) else { return Some(written) };
         *last_entry = state.journal.add_batches(written.part, written.job, batches);
         drop(state);
         self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
@@ -291,11 +299,19 @@ impl GroupCommit {
 impl GroupCommit {
     /// Writes groups until [`close`](Self::close).
     pub fn run_writer(&self, router: &Router) -> Result<(), StoreError> {
-        let mut buffer = Vec::new();
+        let (mut buffer, mut runner) = (Vec::new(), Runner::new(router, &self.clock));
         while let Some(group) = self.await_group()
             && router.failure().is_none()
         {
-            self.write(&group, &mut buffer, |outbox| router.deliver_all(outbox))?;
+            let mut stands_in = false;
+            self.write(&group, &mut buffer, |outbox| {
+                let is_idle = !self.state.lock().is_awaited();
+                stands_in |= is_idle && router.rounds.replace_thread();
+                router.deliver_all(outbox);
+            })?;
+            if stands_in {
+                runner.stand_in();
+            }
         }
         Ok(())
     }
@@ -410,7 +426,7 @@ impl GroupCommit {
     pub fn flush_settlement(&self, settlement: &Settlement) -> Result<(), StoreError> {
         let disk = &self.storage.disk;
         let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
-        let has_many = settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all();
+        let has_many = Flush::of(&**disk, settlement.logs.len()) == Flush::Together;
         // A flush of the whole file system can fail because of another program's file. Our files are then flushed one
         // by one, which still reports their own errors. So are those of all later settlements, because the failure may
         // have hit a log that is not in this one.

@@ -131,9 +131,9 @@ fn spawn_rounds(router: &Arc<Router>, clock: &Clock) -> Result<JoinHandle<()>, S
     // The runtime is built on its thread, because async code must not drop one.
     let thread = thread("rounds", move || match Builder::new_current_thread().enable_io().build() {
         Ok(runtime) => {
-            router.rounds.open(&runtime);
+            router.rounds.open(&runtime, workers);
             drop(opened);
-            rounds::run(&runtime, workers, router, clock);
+            rounds::run(&runtime, router, clock);
         }
         // The send fails only if startup has panicked.
         Err(error) => drop(opened.send(error)),

@@ -47,17 +47,17 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
     cursor.i32()
 }
 
-/// Encodes the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
-pub fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<Bytes> {
+/// Appends the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
+pub fn put_response(out: &mut BytesMut, api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<()> {
     let tags = api.has_response_tags(version);
-    let length = body_bytes.checked_add(if tags { 5 } else { 4 })?;
-    let mut header = BytesMut::with_capacity(9);
-    header.put_i32(i32::try_from(length).ok()?);
-    header.put_i32(correlation_id);
+    let length = i32::try_from(body_bytes.checked_add(if tags { 5 } else { 4 })?).ok()?;
+    out.reserve(9);
+    out.put_i32(length);
+    out.put_i32(correlation_id);
     if tags {
-        header.put_u8(0);
+        out.put_u8(0);
     }
-    Some(header.freeze())
+    Some(())
 }
 
 /// Encodes the response to an ApiVersions request of an unknown version. It is a version 0 body with

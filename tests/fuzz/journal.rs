@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
+use oncelog::engine::batch::{AssignedBatch, Header};
 use oncelog::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use oncelog::engine::{PartitionId, TopicId};
 use oncelog::store::StoreError;
@@ -53,7 +54,9 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
         journal.add_rows(meta.take_redo());
         let batch = batch(kind, log.next_offset());
         log.append(std::slice::from_ref(&batch), 0).unwrap();
-        journal.add_batches(PART, log.take_unsynced().unwrap(), batch);
+        let header = Header::read(&batch).unwrap();
+        let batch = AssignedBatch::new(batch.into(), header.base_offset, header.leader_epoch);
+        journal.add_batches(PART, log.take_unsynced().unwrap(), vec![batch]);
         let group = journal.next_group().unwrap();
         group.write(&mut Vec::new()).unwrap();
         journal.written(&group);

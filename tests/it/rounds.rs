@@ -59,13 +59,14 @@ fn lowest(counts: impl Iterator<Item = (f64, u64)>) -> (f64, u64) {
 fn a_transaction_alone_stays_within_its_budget() {
     let (server, process) = broker();
     let mut producer = Producer::new(&server, 0);
-    let (turns, writes) = lowest((0..TRIES).map(|sequence| {
+    // The first commits create the slots of `meta.db` that later ones overwrite.
+    let (turns, writes) = lowest((0..5 * TRIES).map(|sequence| {
         counted(&server, &process, || {
             producer.write(sequence);
             producer.client.end_txn_surely(&producer.id, producer.owner, true);
         })
     }));
-    assert!(turns <= 4.0 && writes <= 25, "{turns} turns, {writes} writes");
+    assert!(turns <= 4.0 && writes <= 13, "{turns} turns, {writes} writes");
 }
 
 #[test]
@@ -97,7 +98,7 @@ fn requests_that_arrive_together_share_their_turns_and_writes() {
         adding.iter_mut().for_each(|one| one.client.end_txn_surely(&one.id, one.owner, false));
         counts
     }));
-    // Besides the responses, a second commit would need nine writes more.
+    // Besides the responses, a commit for each request would need 48 writes.
     assert!(turns <= 3.0 && writes <= 2 * EACH as u64 + 18, "{turns} turns, {writes} writes");
     assert_eq!(server.connect().read_all("t", 0, Isolation::ReadCommitted).len(), EACH * TRIES as usize);
 }

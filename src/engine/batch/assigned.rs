@@ -21,6 +21,11 @@ impl AssignedBatch {
         Self { head, records: batch }
     }
 
+    /// Returns the size of all these batches.
+    pub fn size_of(batches: &[Self]) -> usize {
+        batches.iter().fold(0, |sum: usize, batch| sum.saturating_add(HEADER_BYTES).saturating_add(batch.records.len()))
+    }
+
     /// Applies [`stamp_log_append_time`].
     #[must_use]
     pub fn stamped(mut self, wall_ms: i64) -> Self {

@@ -212,8 +212,11 @@ impl CoordinatorState {
             self.usage.change_txn(&id, before.as_ref(), txn);
             self.timers.set(Timer::Txn(id), txn.and_then(Txn::deadline_mono_ms));
         });
-        self.pending_markers.commit_with(&mut |decision_id, _, pending| {
-            self.timers.set(Timer::Markers(decision_id), pending.and_then(PendingMarkers::deadline_mono_ms));
+        self.pending_markers.commit_with(&mut |decision_id, before, pending| {
+            let [before, after] = [before.as_ref(), pending].map(|pending| pending?.deadline_mono_ms());
+            if before.or(after).is_some() {
+                self.timers.set(Timer::Markers(decision_id), after);
+            }
         });
         self.share_sessions.commit();
         self.commit_groups();

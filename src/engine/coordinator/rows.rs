@@ -136,6 +136,12 @@ impl Rows {
         self.changes.iter().map(|(key, value)| (key, value.as_ref()))
     }
 
+    /// Whether a change may affect the members of a group or their assignments.
+    pub fn concern_groups(&self) -> bool {
+        use RowKey::{Client, Offset, Pending, PendingMarkers, Txn};
+        !self.changes.keys().all(|key| matches!(key, Txn(_) | Client(_) | Pending(..) | PendingMarkers(_) | Offset(..)))
+    }
+
     pub fn len(&self) -> usize {
         self.changes.len().saturating_add(self.unstaged.len())
     }

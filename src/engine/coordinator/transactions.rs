@@ -30,6 +30,9 @@ use crate::engine::{
 pub struct AddedPartitions {
     /// The transaction's number.
     pub number: u64,
+    pub started_wall_ms: i64,
+    /// Whether this addition is the first of its transaction.
+    pub begins: bool,
     /// The partitions that were not in the transaction before.
     pub parts: Vec<PartitionId>,
     /// Those of `parts` that were never in any transaction. Their grants must wait until the partition's
@@ -145,16 +148,17 @@ impl CoordinatorState {
         let next = txn.add(producer, addition, fresh_number, now)?;
         let growth = next.as_ref().map_or(0, |next| open_bytes(id, next).saturating_sub(open_bytes(id, &txn)));
         self.admit_open(id, growth)?;
-        let number = next.as_ref().unwrap_or(&txn).ongoing().map_or(0, |ongoing| ongoing.number);
+        let open = next.as_ref().unwrap_or(&txn).ongoing();
+        let (number, started_wall_ms) = open.map_or((0, now.wall_ms), |open| (open.number, open.started_wall_ms));
         let parts: Vec<PartitionId> = match addition {
             Addition::Parts(parts) => parts.iter().copied().filter(is_new).collect(),
             Addition::Group(_) => Vec::new(),
         };
         let first_ever = parts.iter().copied().filter(|part| self.flag_transactional(*part)).collect();
         if let Some(next) = next {
-            self.put_txn(id, next);
+            self.replace_txn(id, Some(txn.producer.id), next);
         }
-        Ok(AddedPartitions { number, parts, first_ever })
+        Ok(AddedPartitions { number, started_wall_ms, begins: txn.ongoing().is_none(), parts, first_ever })
     }
 
     /// Checks a transactional Produce for which the partition has no grant, and returns the transaction's number.
@@ -311,7 +315,9 @@ impl CoordinatorState {
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
         let outcome = resolution.outcome;
-        let ended = end(self.txn(id)?, number, resolution, self.id_counters().next_producer_id, now)?;
+        let txn = self.txn(id)?;
+        let (before, ended) =
+            (txn.producer.id, end(txn, number, resolution, self.id_counters().next_producer_id, now)?);
         if ended.next.producer.id != ended.marker.id {
             self.allocate_producer_id();
         }
@@ -325,7 +331,7 @@ impl CoordinatorState {
         if !ended.was.staged.is_empty() {
             self.rows.unstage(id);
         }
-        self.put_txn(id, ended.next);
+        self.replace_txn(id, Some(before), ended.next);
         let due = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
         let parts: SortedMap<PartitionId, PendingMarker> = (ended.was.parts.iter())
             .filter_map(|part| {
@@ -378,6 +384,13 @@ impl CoordinatorState {
         let Some(entry) = decision.parts.get_mut(&part) else { return };
         if entry.state < state || matches!(state, MarkerState::Due { .. }) {
             entry.state = state;
+        }
+    }
+
+    /// See [`PendingMarkers::set_due_requested`].
+    pub fn set_due_markers_requested(&mut self, decision_id: u64, now: Now) {
+        if let Some(decision) = self.pending_markers.get_mut(decision_id) {
+            decision.set_due_requested(now.mono_ms);
         }
     }
 
@@ -445,7 +458,11 @@ impl CoordinatorState {
     }
 
     pub(super) fn put_txn(&mut self, id: &TransactionalId, next: Txn) {
-        let before = self.txns.get(id).map(|txn| txn.producer.id);
+        self.replace_txn(id, self.txns.get(id).map(|txn| txn.producer.id), next);
+    }
+
+    /// `before` is the id's producer id so far.
+    fn replace_txn(&mut self, id: &TransactionalId, before: Option<i64>, next: Txn) {
         if before != Some(next.producer.id) {
             if let Some(before) = before {
                 self.owners.remove(before);

@@ -7,6 +7,7 @@
 use super::Partition;
 use super::open::Aborted;
 use super::producers::{ProducerEntry, TxnProtocol};
+use crate::engine::sorted::Entry;
 use crate::engine::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
@@ -46,9 +47,12 @@ impl Grants {
 
     /// Ignores a grant for the same or an earlier transaction, so that a repeated grant cannot undo a seal.
     fn insert(&mut self, grant: Grant) {
-        let known = self.0.get(&grant.producer.id).map(|known| known.grant.txn_no);
-        if known.is_none_or(|known| known < grant.txn_no) {
-            self.0.insert(grant.producer.id, GrantEntry { grant, state: GrantState::Open });
+        match self.0.entry(grant.producer.id) {
+            Entry::Occupied(known) if known.grant.txn_no >= grant.txn_no => {}
+            Entry::Occupied(known) => *known = GrantEntry { grant, state: GrantState::Open },
+            Entry::Vacant(place) => {
+                place.insert(GrantEntry { grant, state: GrantState::Open });
+            }
         }
     }
 
@@ -118,8 +122,9 @@ impl Partition {
     /// Accepts a grant. Repeating it changes nothing. It also corrects the start time of a transaction that was
     /// recovered from the log, which does not record that time.
     pub fn grant(&mut self, grant: Grant) {
-        if self.producers.get(&grant.producer.id).is_some_and(|entry| entry.epoch == grant.producer.epoch) {
-            self.set_txn_start(grant.producer.id, grant.started_wall_ms);
+        let entry = self.producers.get(&grant.producer.id).filter(|entry| entry.epoch == grant.producer.epoch);
+        if let Some(first) = entry.and_then(|entry| entry.open) {
+            self.open.set_start(first, grant.started_wall_ms);
         }
         self.grants.insert(grant);
     }

@@ -170,15 +170,26 @@ impl<K, V> SortedMap<K, V> {
 
     #[inline(never)]
     fn insert_at(&mut self, mut position: Position, entry: (K, V)) -> &mut V {
-        if self.chunk(position.chunk).len() == Self::CHUNK {
-            position = self.split_chunk(position);
+        let chunk = self.chunk(position.chunk);
+        if chunk.len() == chunk.capacity().min(Self::CHUNK) {
+            position = self.make_room(position);
         }
         self.len += 1;
         let chunk = self.chunk_mut(position.chunk);
+        chunk.insert(position.at, entry);
+        &mut chunk[position.at].1
+    }
+
+    /// Returns where the position is afterwards.
+    #[inline(never)]
+    fn make_room(&mut self, mut position: Position) -> Position {
+        if self.chunk(position.chunk).len() == Self::CHUNK {
+            position = self.split_chunk(position);
+        }
+        let chunk = self.chunk_mut(position.chunk);
         // A clone has no spare room, and doubling its length could pass the size of a chunk.
         chunk.reserve_exact((chunk.len() + 1).next_power_of_two().max(4) - chunk.len());
-        chunk.insert(position.at, entry);
-        self.value_mut(position)
+        position
     }
 
     /// Makes room in a full chunk, and returns where the position is afterwards.
@@ -204,8 +215,14 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Packs a map that has become sparse. That happens only after removals in proportion to its size.
-    #[inline(never)]
     fn release_memory(&mut self) {
+        if !self.earlier.is_empty() || self.last.capacity() > 4 * self.len.max(2) {
+            self.pack_if_sparse();
+        }
+    }
+
+    #[inline(never)]
+    fn pack_if_sparse(&mut self) {
         let has_sparse_chunks = (self.len - self.last.len()) * 5 < self.earlier.len() * Self::CHUNK * 2;
         let is_oversized = self.last.capacity() > 4 * self.len.max(2);
         if has_sparse_chunks || is_oversized {
@@ -237,6 +254,27 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
+        let (mut chunk, mut entries) = (0, &self.last);
+        if !self.earlier.is_empty() {
+            chunk = self.find_chunk(key);
+            entries = self.chunk(chunk);
+        }
+        let (mut at, mut rest) = (0_usize, entries.as_slice());
+        while let (lower, [(middle, _), upper @ ..]) = rest.split_at(rest.len() / 2) {
+            match middle.borrow().cmp(key) {
+                Ordering::Less => (at, rest) = (at.wrapping_add(lower.len()).wrapping_add(1), upper),
+                Ordering::Equal => return Ok(Position { chunk, at: at.wrapping_add(lower.len()) }),
+                Ordering::Greater => rest = lower,
+            }
+        }
+        Err(Position { chunk, at })
+    }
+
+    #[inline(never)]
+    fn find_chunk<Q: Ord + ?Sized>(&self, key: &Q) -> usize
+    where
+        K: Borrow<Q>,
+    {
         let (mut chunk, mut end) = (0, self.earlier.len());
         while chunk < end {
             let middle = chunk.midpoint(end);
@@ -245,17 +283,7 @@ impl<K: Ord, V> SortedMap<K, V> {
                 _ => end = middle,
             }
         }
-        let entries = self.chunk(chunk);
-        let (mut at, mut end) = (0, entries.len());
-        while at < end {
-            let middle = at.midpoint(end);
-            match entries[middle].0.borrow().cmp(key) {
-                Ordering::Less => at = middle + 1,
-                Ordering::Equal => return Ok(Position { chunk, at: middle }),
-                Ordering::Greater => end = middle,
-            }
-        }
-        Err(Position { chunk, at })
+        chunk
     }
 
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
@@ -300,7 +328,7 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     /// Inserts without a search if the key is the greatest, as it is when sorted entries are loaded.
     pub(super) fn put(&mut self, key: K, value: V) {
-        if self.last.last().is_some_and(|(greatest, _)| *greatest < key) {
+        if self.last.last().map_or(self.len == 0, |(greatest, _)| *greatest < key) {
             self.insert_at(self.end(), (key, value));
         } else {
             self.insert(key, value);

@@ -181,6 +181,20 @@ pub enum MarkerState {
     Synced,
 }
 
+impl MarkerState {
+    /// The number of failed attempts to write a marker that is still tried.
+    pub fn tries(self) -> u32 {
+        match self {
+            Self::Due { tries, .. } | Self::Requested { tries } => tries,
+            Self::Parked | Self::Deferred | Self::Synced => 0,
+        }
+    }
+
+    fn is_due(self, now_mono_ms: i64) -> bool {
+        matches!(self, Self::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms)
+    }
+}
+
 impl PendingMarkers {
     /// Whether every marker is on disk, so that the row may be deleted.
     pub fn all_synced(&self) -> bool {
@@ -210,8 +224,15 @@ impl PendingMarkers {
 
     /// Returns the markers to request now.
     pub fn due(&self, now_mono_ms: i64) -> impl Iterator<Item = (PartitionId, PendingMarker)> + '_ {
-        let is_due = move |state| matches!(state, MarkerState::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms);
-        self.parts.iter().filter(move |(_, marker)| is_due(marker.state)).map(|(part, marker)| (*part, *marker))
+        let due = self.parts.iter().filter(move |(_, marker)| marker.state.is_due(now_mono_ms));
+        due.map(|(part, marker)| (*part, *marker))
+    }
+
+    /// Records that those markers were requested.
+    pub fn set_due_requested(&mut self, now_mono_ms: i64) {
+        for marker in self.parts.values_mut().filter(|marker| marker.state.is_due(now_mono_ms)) {
+            marker.state = MarkerState::Requested { tries: marker.state.tries() };
+        }
     }
 
     /// Builds the request for one partition. `redo` means that the marker may already be in its log.

@@ -13,7 +13,7 @@
 pub mod end;
 pub mod init;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use crate::engine::{
     Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
@@ -112,14 +112,12 @@ impl Addition {
 
 impl Ongoing {
     pub fn new(number: u64, now: Now) -> Self {
-        Self {
-            number,
-            parts: Arc::default(),
-            groups: Arc::default(),
-            staged: Arc::default(),
-            started_wall_ms: now.wall_ms,
-            since_mono_ms: now.mono_ms,
-        }
+        // The empty collections are shared until they change.
+        static EMPTY: LazyLock<Ongoing> = LazyLock::new(|| {
+            let (parts, groups, staged) = Default::default();
+            Ongoing { number: 0, parts, groups, staged, started_wall_ms: 0, since_mono_ms: 0 }
+        });
+        Self { number, started_wall_ms: now.wall_ms, since_mono_ms: now.mono_ms, ..EMPTY.clone() }
     }
 
     /// Returns how long the transaction has been open, across restarts.

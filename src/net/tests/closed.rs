@@ -55,11 +55,12 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
             let [short, long, decoded, _] = net.budget.free_bytes();
             if wait == Wait::DecodedMemory {
                 for taken in (0..decoded - 1).step_by(64 << 10) {
-                    held.push(net.budget.decoded((decoded - 1 - taken).min(64 << 10)).await);
+                    let bytes = (decoded - 1 - taken).min(64 << 10);
+                    held.push(net.budget.for_decoding(bytes).take(bytes).await);
                 }
             } else {
                 for bytes in [short / 4, short / 4, short / 4, short / 4 - 1, long - 1] {
-                    held.push(net.budget.frame(bytes).await);
+                    held.push(net.budget.for_frame(bytes).take(bytes).await);
                 }
             }
             client.write_all(frames).await.unwrap();

@@ -300,9 +300,9 @@ impl Coordinator {
         let Some(resolution @ Resolution { outcome, cause, .. }) = ending.ready_decision() else { return };
         let (number, sealed) = (ending.number, ending.log_ends());
         let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
-        let open = self.state.txns.get(id).and_then(Txn::ongoing);
-        let open_ms = open.map_or(0, |open| open.age_ms(now));
-        let before = self.state.txns.get(id).map(|txn| txn.producer);
+        let txn = self.state.txns.get(id);
+        let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
+        let before = txn.map(|txn| txn.producer);
         let Ok(decision_id) = self.state.decide(id, number, resolution, &sealed, now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
@@ -447,18 +447,11 @@ impl Coordinator {
     /// Requests the markers that are due, grouped by partition.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
         for decision_id in self.state.due(now.mono_ms).into_iter().filter_map(decision_of) {
-            let Some(pending) = self.state.pending_markers.get(&decision_id).cloned() else { continue };
+            let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;
             let send = if is_wide { Outgoing::Bulk } else { Outgoing::Partition };
             for (part, marker) in pending.due(now.mono_ms) {
-                let tries = match marker.state {
-                    MarkerState::Due { tries, .. } => tries,
-                    MarkerState::Requested { .. }
-                    | MarkerState::Parked
-                    | MarkerState::Deferred
-                    | MarkerState::Synced => 0,
-                };
-                let request = pending.request(&marker, self.settings.incarnation, tries > 0);
+                let request = pending.request(&marker, self.settings.incarnation, marker.state.tries() > 0);
                 if self.first_unflushed.contains(&part) {
                     // This marker must wait for its decision's flush, because startup removes a marker without a
                     // decision only from partitions that are stored as transactional.
@@ -468,8 +461,8 @@ impl Coordinator {
                     turn.bulk.extend(is_wide.then_some(part));
                     turn.markers.entry(part).or_default().push((decision_id, request));
                 }
-                self.state.set_marker_state(decision_id, part, MarkerState::Requested { tries });
             }
+            self.state.set_due_markers_requested(decision_id, now);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
 use crate::engine::coordinator::groups::GroupEffects;
+use crate::engine::group::GroupReply;
 use crate::engine::group::consumer::HeartbeatRequest;
 use crate::engine::group::{AnyGroup, Group};
 use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
@@ -82,8 +83,10 @@ impl Coordinator {
 
 impl Effects {
     pub(super) fn reply_group(&mut self, GroupEffects { replies, departures }: GroupEffects) {
-        let outgoing = |(to, reply)| Outgoing::Reply(to, Reply::Group(Box::new(reply)));
-        self.held.extend(replies.into_iter().map(outgoing));
+        for (to, reply) in replies {
+            let list = if matches!(reply, GroupReply::Heartbeat(_)) { &mut self.heartbeats } else { &mut self.held };
+            list.push(Outgoing::Reply(to, Reply::Group(Box::new(reply))));
+        }
         let event = |(group, departure)| AfterCommit::Emit(Event::MemberLost { group, departure });
         self.after_commit.extend(departures.into_iter().map(event));
     }

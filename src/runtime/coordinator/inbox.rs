@@ -58,12 +58,13 @@ struct Messages {
     heavy: usize,
 }
 
-/// Whether a message belongs to an ordinary transaction and is quick to handle.
+/// Whether a message belongs to an ordinary transaction and is quick to handle. Some clients send a Heartbeat before each
+/// commit.
 fn is_light(message: &CoordinatorMessage) -> bool {
     let CoordinatorMessage::Request(_, command) = message else {
         return matches!(message, CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..));
     };
-    matches!(&**command, Command::EndTxn { .. })
+    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..))
         || matches!(&**command, Command::Add { addition, .. } if addition.parts().nth(LIGHT_PARTITIONS).is_none())
         || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
 }
@@ -153,8 +154,12 @@ impl Inbox {
             return;
         }
         // Timers can mean long work.
-        let is_quick = state.messages.are_light() && state.due_mono_ms > now.mono_ms;
-        let Some(mut owner) = state.owner.take_if(|owner| is_quick && owner.commits_quickly()) else {
+        let InboxState { owner, messages, due_mono_ms, .. } = &mut *state;
+        let is_quick = |owner: &mut Box<Coordinator>| {
+            let is_light = messages.are_light() && !messages.queue.iter().any(|message| owner.may_assign(message));
+            is_light && *due_mono_ms > now.mono_ms && owner.commits_quickly()
+        };
+        let Some(mut owner) = owner.take_if(is_quick) else {
             self.changed.notify_one();
             return;
         };
@@ -254,6 +259,11 @@ mod tests {
         CoordinatorMessage::Request(ReplyTo(at as u64), command.into())
     }
 
+    fn position(message: &CoordinatorMessage) -> usize {
+        let CoordinatorMessage::Request(to, _) = message else { panic!("{message:?}") };
+        usize::try_from(to.0).unwrap()
+    }
+
     #[test]
     fn additions_wait_only_for_the_end_of_other_producers() {
         for (queued, first, second) in [
@@ -266,11 +276,12 @@ mod tests {
             names.iter().enumerate().for_each(|(at, name)| messages.push(message(at, name)));
             assert_eq!(messages.are_light(), !queued.contains('q'));
             let taken = [Additions::AfterSeals, Additions::Now].map(|additions| {
-                let name = |message| {
-                    let CoordinatorMessage::Request(to, _) = message else { panic!("{message:?}") };
-                    names[usize::try_from(to.0).unwrap()]
-                };
-                messages.take(additions).into_iter().map(name).collect::<Vec<_>>().join(" ")
+                messages
+                    .take(additions)
+                    .into_iter()
+                    .map(|message| names[position(&message)])
+                    .collect::<Vec<_>>()
+                    .join(" ")
             });
             assert_eq!((taken, messages.are_light()), ([first, second].map(str::to_owned), true), "{queued}");
         }

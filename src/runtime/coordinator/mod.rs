@@ -15,6 +15,8 @@
 //!   ever. The row is written, and the transaction's first Produce waits for its flush.
 //! - Seals.
 //! - The success reply to an EndTxn whose markers are on disk.
+//!
+//! The reply to a Heartbeat is held only for the commits that can matter to a group, which those of transactions cannot.
 
 pub(super) mod admin;
 mod dispatch;
@@ -28,11 +30,14 @@ mod waiting;
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use crate::config::Config;
 use crate::engine::catalog::Defaults;
 use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
+use crate::engine::group::AnyGroup;
 use crate::engine::partition::MarkerRequest;
 use crate::engine::txn::end::Resolution;
 use crate::engine::{
@@ -128,6 +133,10 @@ pub struct CoordinatorTurn {
     pub at_once: Vec<Outgoing>,
     /// Messages to send when all commits so far are on disk.
     pub held: Vec<Outgoing>,
+    /// Replies to send when the last commit that [concerns groups](Self::concerns_groups) is on disk.
+    pub heartbeats: Vec<Outgoing>,
+    /// Whether the turn has stored more than transactions and offsets.
+    pub concerns_groups: bool,
     /// The markers to write in each partition, with their decision ids. They must follow those commits in the journal.
     pub markers: SortedMap<PartitionId, Vec<(u64, MarkerRequest)>>,
     /// Those of these partitions that belong to a wide transaction. See [`Outgoing::Bulk`].
@@ -162,17 +171,29 @@ enum Step {
     Stop,
 }
 
-/// The effects of a step. They are applied only after the step is stored.
+/// The effects of some steps. They are applied only after the steps are stored.
 #[derive(Debug, Default)]
 struct Effects {
     /// Messages that need the commit written, but not flushed.
     at_once: Vec<Outgoing>,
     /// Messages that wait for the flush.
     held: Vec<Outgoing>,
+    heartbeats: Vec<Outgoing>,
+    /// See [`CoordinatorTurn::concerns_groups`].
+    concerns_groups: bool,
     after_commit: Vec<AfterCommit>,
+    /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
+    /// actions, and follow those of an earlier step's actions.
+    step_ends: Vec<[usize; 3]>,
 }
 
 impl Effects {
+    fn end_step(&mut self) {
+        if self.after_commit.len() > self.step_ends.last().map_or(0, |[.., actions]| *actions) {
+            self.step_ends.push([self.at_once.len(), self.held.len(), self.after_commit.len()]);
+        }
+    }
+
     fn reply(&mut self, to: ReplyTo, reply: Reply) {
         self.held.push(Outgoing::Reply(to, reply));
     }
@@ -332,6 +353,13 @@ impl Coordinator {
         self.disk_full.is_none() && !self.store.next_commit_flushes()
     }
 
+    /// Whether the message is a Heartbeat that may compute an assignment, as one to a group of the consumer protocol can.
+    pub fn may_assign(&self, message: &CoordinatorMessage) -> bool {
+        let CoordinatorMessage::Request(_, command) = message else { return false };
+        let Command::Heartbeat(group, _) = &**command else { return false };
+        matches!(self.state.groups.get(group), Some(AnyGroup::Consumer(_)))
+    }
+
     /// Lets the store do maintenance between turns. A full or busy store is not an error here.
     pub fn maintain(&mut self, idle: bool) -> Result<(), StoreError> {
         match self.store.checkpoint_if_due(idle) {
@@ -403,7 +431,7 @@ impl Coordinator {
         }
         if !self.completed.is_empty() {
             let by = *self.remove_by_mono_ms.get_or_insert(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
-            // A decision writes the same page of `meta.db` anyway.
+            // A decision needs a commit anyway.
             if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
                 self.remove_by_mono_ms = None;
                 steps.extend(std::mem::take(&mut self.completed).into_iter().map(Step::RemoveCompleted));
@@ -413,24 +441,24 @@ impl Coordinator {
 
     /// Runs all steps and stores them in one commit. If the disk is full, each step is tried once more alone, and a
     /// step that still fails is refused and changes nothing.
-    fn store_steps(&mut self, steps: &[Step], now: Now) -> Result<Vec<Effects>, StoreError> {
-        let effects: Vec<Effects> = steps.iter().map(|step| self.run(step, now)).collect();
+    fn store_steps(&mut self, steps: &[Step], now: Now) -> Result<SmallVec<[Effects; 1]>, StoreError> {
+        let effects = self.run_all(steps, now);
         if self.state.rows().is_empty() {
             self.state.commit();
-            return Ok(effects);
+            return Ok([effects].into());
         }
         match self.store.commit(self.state.rows()) {
             Ok(_) => {
                 self.state.commit();
                 self.disk_full = None;
-                Ok(effects)
+                Ok([effects].into())
             }
             Err(StoreError::Full(reason) | StoreError::Busy(reason)) => {
                 self.state.discard();
                 self.ending_this_turn.clear();
                 self.events.metrics().coordinator_refused();
                 self.disk_full = Some(reason);
-                self.store_one_by_one(steps, now)
+                self.store_one_by_one(steps, now).map(SmallVec::from_vec)
             }
             Err(error @ (StoreError::Broken(_) | StoreError::Damaged(_))) => Err(error),
         }
@@ -442,7 +470,7 @@ impl Coordinator {
         let (mut undone, mut all) = (Vec::new(), Vec::with_capacity(steps.len()));
         let reason = self.disk_full.take();
         for step in steps {
-            let effects = self.run(step, now);
+            let effects = self.run_all(std::slice::from_ref(step), now);
             let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store.commit(self.state.rows()) };
             match stored {
                 Ok(_) => {
@@ -463,16 +491,22 @@ impl Coordinator {
         Ok(undone)
     }
 
+    fn run_all(&mut self, steps: &[Step], now: Now) -> Effects {
+        let mut effects = Effects::default();
+        steps.iter().for_each(|step| self.run(step, now, &mut effects));
+        effects.concerns_groups = self.state.rows().concern_groups();
+        effects
+    }
+
     /// Runs a step on the uncommitted layer. A refusal is held like any reply, because it may depend on this turn's
     /// rows.
-    fn run(&mut self, step: &Step, now: Now) -> Effects {
-        let mut effects = Effects::default();
+    fn run(&mut self, step: &Step, now: Now, effects: &mut Effects) {
         match step {
-            Step::Request(to, command) => self.dispatch(*to, command, now, &mut effects),
-            Step::Decide(id) => self.decide(id, now, &mut effects),
-            Step::TimeOut(id) => self.time_out(id, &mut effects),
+            Step::Request(to, command) => self.dispatch(*to, command, now, effects),
+            Step::Decide(id) => self.decide(id, now, effects),
+            Step::TimeOut(id) => self.time_out(id, effects),
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
-            Step::LockTimer(key) => self.expire_locks(key, now, &mut effects),
+            Step::LockTimer(key) => self.expire_locks(key, now, effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
             Step::RetireMarker(decision_id, part) => self.state.retire_marker(*decision_id, *part),
             Step::Checkpoint(part, point, log_start) => {
@@ -481,7 +515,7 @@ impl Coordinator {
                     self.state.put_part(*part, PartitionRow { point: Some(*point), log_start, ..stored });
                 }
             }
-            Step::MoveLogStart(moved) => self.move_log_start(moved, &mut effects),
+            Step::MoveLogStart(moved) => self.move_log_start(moved, effects),
             Step::Upkeep => {
                 let config = &self.settings.config;
                 let retention_ms = i64::from(config.groups.offsets_retention_minutes).saturating_mul(60_000);
@@ -494,7 +528,7 @@ impl Coordinator {
         if let Some((limit, name)) = self.state.take_reached_limit() {
             self.events.warnings().limit_reached(limit, &name, now);
         }
-        effects
+        effects.end_step();
     }
 
     /// Handles a step that could not be stored. A client is told to retry, and internal work is tried again later.
@@ -524,31 +558,39 @@ impl Coordinator {
     }
 
     fn apply(&mut self, effects: Effects, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
-        turn.at_once.extend(effects.at_once);
-        turn.held.extend(effects.held);
-        for action in effects.after_commit {
-            match action {
-                AfterCommit::StartEnding { id, number, request } => {
-                    self.start_seal_round(&id, number, request, now, turn)
-                }
-                AfterCommit::Decided { id, decision, resolution, next } => {
-                    self.on_decided(&id, decision, resolution, next, turn)
-                }
-                AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
-                AfterCommit::Void(id) => self.void_seal_round(&id, turn),
-                AfterCommit::Catalog(_) => {
-                    let Some(all) = changes.take() else { continue };
-                    turn.held.extend(self.cancel_markers(&all.deleted));
-                    turn.held.push(self.catalog_update(all));
-                }
-                AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
-                AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
-                AfterCommit::Fenced(fencing) => {
-                    let previous = self.events.previous_client(&fencing);
-                    self.events.emit(&Event::Fenced { fencing: &fencing, previous });
-                }
-                AfterCommit::Emit(event) => self.events.emit(&event),
+        turn.at_once.reserve(effects.at_once.len() + 2 * effects.step_ends.len());
+        let (mut at_once, mut held) = (effects.at_once.into_iter(), effects.held.into_iter());
+        let (mut actions, mut done) = (effects.after_commit.into_iter(), [0; 3]);
+        for end in effects.step_ends.into_iter().chain([[usize::MAX; 3]]) {
+            turn.at_once.extend(at_once.by_ref().take(end[0] - done[0]));
+            turn.held.extend(held.by_ref().take(end[1] - done[1]));
+            actions.by_ref().take(end[2] - done[2]).for_each(|action| self.act(action, now, changes, turn));
+            done = end;
+        }
+        turn.heartbeats.extend(effects.heartbeats);
+        turn.concerns_groups |= effects.concerns_groups;
+    }
+
+    fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
+        match action {
+            AfterCommit::StartEnding { id, number, request } => self.start_seal_round(&id, number, request, now, turn),
+            AfterCommit::Decided { id, decision, resolution, next } => {
+                self.on_decided(&id, decision, resolution, next, turn)
             }
+            AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
+            AfterCommit::Void(id) => self.void_seal_round(&id, turn),
+            AfterCommit::Catalog(_) => {
+                let Some(all) = changes.take() else { return };
+                turn.held.extend(self.cancel_markers(&all.deleted));
+                turn.held.push(self.catalog_update(all));
+            }
+            AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
+            AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
+            AfterCommit::Fenced(fencing) => {
+                let previous = self.events.previous_client(&fencing);
+                self.events.emit(&Event::Fenced { fencing: &fencing, previous });
+            }
+            AfterCommit::Emit(event) => self.events.emit(&event),
         }
     }
 }

@@ -81,7 +81,7 @@ impl Coordinator {
                 let waits = addition.parts().any(|part| self.first_unflushed.contains(part));
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
                 let parts = granted.parts.into_iter();
-                outbox.extend(parts.map(|part| self.grant(claimed, granted.number, part, now)));
+                outbox.extend(parts.map(|part| grant(claimed, granted.number, granted.started_wall_ms, part)));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
                 if !granted.first_ever.is_empty() {
                     effects.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(granted.first_ever)));
@@ -104,10 +104,9 @@ impl Coordinator {
         effects: &mut Effects,
     ) -> Result<AddedPartitions, Refusal> {
         let TxnClaim { id, producer } = claimed;
-        let begins = self.events.is_recorded() && self.state.txns.get(id).is_some_and(|txn| txn.ongoing().is_none());
         let added = self.state.add_to_txn(claimed, addition, now)?;
         client_of(command).into_iter().for_each(|client| self.state.record_client(id, client, now));
-        if begins {
+        if added.begins && self.events.is_recorded() {
             effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
         }
         if self.events.has_history() {
@@ -133,17 +132,12 @@ impl Coordinator {
             Ok(number) => {
                 let waits = self.first_unflushed.contains(&part);
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
-                outbox.push(self.grant(claimed, number, part, now));
+                let open = self.state.txns.get(claimed.id).and_then(Txn::ongoing);
+                outbox.push(grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
             }
             Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
         }
-    }
-
-    fn grant(&self, TxnClaim { id, producer }: TxnClaim<'_>, txn_no: u64, part: PartitionId, now: Now) -> Outgoing {
-        let open = self.state.txns.get(id).and_then(Txn::ongoing);
-        let started_wall_ms = open.map_or(now.wall_ms, |open| open.started_wall_ms);
-        Outgoing::Partition(part, PartitionMessage::Grant(Grant { txn: id.clone(), producer, txn_no, started_wall_ms }))
     }
 
     /// TxnOffsetCommit. The producer is checked first, so a fenced producer gets that error rather than being told to
@@ -246,6 +240,10 @@ impl Coordinator {
         let (id, reason) = (id.clone(), FencingReason::StaleEpoch);
         effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
     }
+}
+
+fn grant(TxnClaim { id, producer }: TxnClaim<'_>, txn_no: u64, started_wall_ms: i64, part: PartitionId) -> Outgoing {
+    Outgoing::Partition(part, PartitionMessage::Grant(Grant { txn: id.clone(), producer, txn_no, started_wall_ms }))
 }
 
 fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {

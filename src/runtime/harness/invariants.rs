@@ -4,6 +4,7 @@ use super::Harness;
 use crate::engine::txn::TxnState;
 use crate::engine::txn::end::MarkerState;
 use crate::engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
+use crate::runtime::coordinator::CoordinatorTurn;
 use crate::runtime::partition::published::{Availability, Published};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
@@ -83,6 +84,18 @@ pub(crate) fn nothing_twice(harness: &Harness, part: PartitionId) {
         if let Some(producer) = found.header.producer() {
             let key = (producer, found.header.base_sequence);
             assert!(seen.insert(key), "P5: {key:?} is stored twice in {part:?}");
+        }
+    }
+}
+
+/// Asserts that a turn decides to commit only transactions whose records are all on disk. A client could tell that only after
+/// a power cut at just this moment.
+pub(crate) fn commits_follow_their_records(harness: &Harness, turn: &CoordinatorTurn) {
+    for (part, requests) in &turn.markers {
+        let owner = harness.parts.get(part).and_then(|partition| partition.lifecycle.owner());
+        for (_, request) in requests.iter().filter(|(_, request)| request.outcome == Outcome::Commit && !request.redo) {
+            let is_flushed = owner.is_none_or(|owner| owner.waits_for_space() || owner.has_flushed(request.producer));
+            assert!(is_flushed, "P2: {:?} commits before its records in {part:?} are on disk", request.producer);
         }
     }
 }

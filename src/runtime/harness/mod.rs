@@ -136,6 +136,7 @@ impl Harness {
             let written = self.written;
             self.record(|| format!("commit {written}"));
         }
+        invariants::commits_follow_their_records(self, &turn);
         if is_in(Bug::MarkersBeforeDecision) {
             for (part, requests) in std::mem::take(&mut turn.markers) {
                 self.deliver(Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)));

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use crate::config::{Config, Durability};
-use crate::engine::batch::Header;
+use crate::engine::batch::{AssignedBatch, Header};
 use crate::engine::log::Incarnations;
 use crate::engine::partition::{Grant, Partition};
 use crate::engine::{Now, Offset, PartitionId};
@@ -120,8 +120,8 @@ pub struct PendingFlush {
     pub part: PartitionId,
     /// Flushes their file.
     pub job: SyncJob,
-    /// A copy for the journal, if they are small and within one segment.
-    pub batches: Option<Vec<u8>>,
+    /// The batches for the journal, if they are small and within one segment.
+    pub batches: Option<Vec<AssignedBatch>>,
     /// Whether they count as flushed only once the rows of `meta.db` before them are. Markers and transactional batches
     /// depend on those rows. So does the first append after a recovery point, or a log could run far ahead of the last
     /// point that would survive a power cut.
@@ -132,12 +132,12 @@ pub struct PendingFlush {
 
 impl PendingFlush {
     pub(super) fn merge(self, later: Self) -> Self {
-        let both = self.batches.zip(later.batches).filter(|(first, second)| first.len() + second.len() <= SMALL_BYTES);
+        let both = self.batches.zip(later.batches).map(|(mut first, second)| {
+            first.extend(second);
+            first
+        });
         Self {
-            batches: both.map(|(mut first, second)| {
-                first.extend(second);
-                first
-            }),
+            batches: both.filter(|both| AssignedBatch::size_of(both) <= SMALL_BYTES),
             job: self.job.merge(later.job),
             needs_rows: self.needs_rows || later.needs_rows,
             ..later
@@ -189,6 +189,12 @@ impl PartitionOwner {
 
     pub fn knows_only_others(&self, producer: crate::engine::Producer) -> bool {
         self.engine.knows_only_others(producer)
+    }
+
+    /// Whether all records of the producer's open transaction are on disk.
+    #[cfg(any(test, simulator))]
+    pub(crate) fn has_flushed(&self, producer: crate::engine::Producer) -> bool {
+        self.engine.is_transaction_below(producer.id, self.shared.synced_end())
     }
 
     /// Returns the log end in memory, which may not be on disk yet.

@@ -117,7 +117,7 @@ impl PartitionOwner {
         };
         buffer.deferred.push(DeferredSend::until_synced(outgoing));
         let refused = Reply::Refused(Refusal::KafkaStorageError);
-        buffer.on_failure.extend(to.map(|to| Outgoing::Reply(to, refused)));
+        buffer.on_failure.extend(to.map(|to| (to, refused)));
         Ok(())
     }
 

@@ -5,19 +5,20 @@
 //! 1. `Grant` allows its producer to write here.
 //! 2. `Append` carries a batch, which `admit` accepts only under an open grant. Without a grant the reply is
 //!    `Unverified`, and the broker asks the coordinator, which repeats the grant or chooses the error.
-//! 3. `Seal` closes the grant. `report_seals` notifies the coordinator when the transaction's batches are on disk.
+//! 3. `Seal` closes the grant. `report_seal` notifies the coordinator when the transaction's batches are on disk.
 //! 4. After the decision, `write_marker` appends the marker. `finish` notifies the coordinator when it is on disk.
 
 mod failed_write;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS};
 use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::engine::batch::check::TimestampType;
-use crate::engine::batch::{AssignedBatch, Header, Pieces, marker};
+use crate::engine::batch::{AssignedBatch, Header, marker};
 use crate::engine::partition::{
     Aborted, AdminMarker, Admission, AppendedMarker, MarkerRequest, MarkerStep, NotAdmitted,
 };
@@ -36,23 +37,26 @@ use failed_write::CaughtUp;
 /// The seal that a damaged partition reports. Its log end is unknown, so the seal covers every offset.
 pub(super) const SEALED_DAMAGED: SealState = SealState::Durable(Offset::MAX);
 
+/// Most turns have so few items that they need no allocation.
+type Few<T> = SmallVec<[T; 4]>;
+
 /// Everything that a turn collects before its one write.
 #[derive(Default)]
 pub(super) struct TurnBuffer {
     pub(super) batches: Vec<AssignedBatch>,
     aborted: Vec<Aborted>,
-    pub(super) deferred: Vec<DeferredSend>,
+    pub(super) deferred: Few<DeferredSend>,
     /// The replies to send if the write fails.
-    pub(super) on_failure: Vec<Outgoing>,
+    pub(super) on_failure: Few<(ReplyTo, Reply)>,
     /// The decisions whose markers are in `batches`, or already in the log.
     decision_ids: Vec<u64>,
     /// The sealed grants, each with an offset above all batches of its transaction.
-    seals: Vec<(Sealed, Offset)>,
+    seals: Few<(Sealed, Offset)>,
     /// The offset after the last marker in `batches`.
     marker_end: Option<Offset>,
-    counted: Vec<Counted>,
+    counted: Few<Counted>,
     /// The headers of the idempotent and transactional batches, with their assigned offsets.
-    sequenced: Vec<Header>,
+    sequenced: Few<Header>,
 }
 
 /// An outgoing message and the condition for sending it.
@@ -109,14 +113,14 @@ impl PartitionOwner {
             self.producers.set(self.engine.producer_count());
         }
         if buffer.batches.is_empty() {
-            self.finish(buffer, &mut turn);
+            self.finish(&mut buffer, &mut turn);
             return Ok(turn);
         }
         match self.write(&buffer, now) {
-            Ok(appended) => self.after_write(buffer, appended, &mut turn),
+            Ok(appended) => self.after_write(&mut buffer, appended, &mut turn),
             Err(error @ StoreError::Broken(_)) => return Err(error),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                self.after_failed_write(buffer, &error, &mut turn)?
+                self.after_failed_write(&mut buffer, &error, &mut turn)?
             }
         }
         Ok(turn)
@@ -198,7 +202,7 @@ impl PartitionOwner {
             PartitionMessage::AdminMarker { mark, to } => self.write_admin_marker(&mark, to, now, buffer),
             PartitionMessage::Describe(to) => {
                 let outgoing = Outgoing::Reply(to, Reply::Producers(self.engine.describe()));
-                buffer.on_failure.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
+                buffer.on_failure.push((to, Reply::Refused(Refusal::KafkaStorageError)));
                 buffer.deferred.push(DeferredSend::until_synced(outgoing));
             }
             PartitionMessage::Configure(config) => self.configure(config),
@@ -263,7 +267,7 @@ impl PartitionOwner {
             Err(NotAdmitted::Deciding) => Reply::Refused(Refusal::ConcurrentTransactions),
             Ok(_) | Err(NotAdmitted::Refused(_)) => Reply::Refused(Refusal::KafkaStorageError),
         };
-        buffer.on_failure.push(Outgoing::Reply(to, unwritten));
+        buffer.on_failure.push((to, unwritten));
         let outgoing = Outgoing::Reply(to, reply);
         buffer.deferred.push(DeferredSend { outgoing, until });
     }
@@ -313,7 +317,7 @@ impl PartitionOwner {
                 Reply::Refused(refusal)
             }
         };
-        buffer.on_failure.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
+        buffer.on_failure.push((to, Reply::Refused(Refusal::KafkaStorageError)));
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Reply(to, reply)));
     }
 
@@ -367,7 +371,7 @@ impl PartitionOwner {
     }
 
     /// Records a successful write and prepares its flush.
-    fn after_write(&mut self, mut buffer: TurnBuffer, appended: Appended, turn: &mut PartitionTurn) {
+    fn after_write(&mut self, buffer: &mut TurnBuffer, appended: Appended, turn: &mut PartitionTurn) {
         for aborted in std::mem::take(&mut buffer.aborted) {
             self.log.record_aborted(aborted);
         }
@@ -384,11 +388,7 @@ impl PartitionOwner {
             turn.at_once.extend(publish_flushed(&self.shared, view));
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
-            let batches = is_small.then(|| {
-                let mut copy = Vec::with_capacity(usize::try_from(appended.bytes).unwrap_or(0));
-                buffer.batches.iter().flat_map(Pieces::pieces).for_each(|piece| copy.extend_from_slice(piece));
-                copy
-            });
+            let batches = is_small.then(|| std::mem::take(&mut buffer.batches));
             let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
             let is_point = |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::Checkpoint(..)));
             let needs_rows = is_transactional || turn.at_once.iter().any(is_point);
@@ -397,27 +397,26 @@ impl PartitionOwner {
         self.finish(buffer, turn);
     }
 
-    fn finish(&mut self, buffer: TurnBuffer, turn: &mut PartitionTurn) {
-        self.report_seals(buffer.seals, turn);
-        for deferred in buffer.deferred {
+    fn finish(&mut self, buffer: &mut TurnBuffer, turn: &mut PartitionTurn) {
+        buffer.seals.drain(..).for_each(|(seal, end)| self.report_seal(seal, end, turn));
+        for deferred in buffer.deferred.drain(..) {
             self.defer(deferred, turn);
         }
         if !buffer.decision_ids.is_empty() {
-            let synced = CoordinatorMessage::MarkersWritten(self.part, buffer.decision_ids, MarkerStatus::Synced);
+            let decision_ids = std::mem::take(&mut buffer.decision_ids);
+            let synced = CoordinatorMessage::MarkersWritten(self.part, decision_ids, MarkerStatus::Synced);
             self.defer(DeferredSend::until_synced(Outgoing::Coordinator(synced)), turn);
         }
     }
 
-    /// Reports each seal as `Durable` once its records are on disk. If they are not yet, it first reports `Closed`,
-    /// which is enough for an abort.
-    fn report_seals(&self, seals: Vec<(Sealed, Offset)>, turn: &mut PartitionTurn) {
-        for (seal, end) in seals {
-            if end > self.shared.synced_end() {
-                turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
-            }
-            let durable = seal_report(seal, SealState::Durable(end));
-            turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), durable));
+    /// Reports the seal as `Durable` once its records are on disk. If they are not yet, it first reports `Closed`, which
+    /// is enough for an abort.
+    fn report_seal(&self, seal: Sealed, end: Offset, turn: &mut PartitionTurn) {
+        if end > self.shared.synced_end() {
+            turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
         }
+        let durable = seal_report(seal, SealState::Durable(end));
+        turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), durable));
     }
 
     /// Sends a message when the log is on disk as far as the message requires.

@@ -10,6 +10,9 @@
 //! 5. The partitions write the markers. Then the journal's writer is woken, so that one flush covers the round.
 //! 6. The connections write the responses that need no flush.
 //!
+//! The journal's writer runs the round after a flush itself if both threads are otherwise idle, which spares a lone
+//! producer two thread switches for each transaction.
+//!
 //! A round only takes work that is short and waits for no disk. All other work, and whatever exceeds the size of a
 //! round, runs where it would without rounds: a connection on its own task, a partition in the pool, and the coordinator
 //! on its thread. That is how more cores are used.
@@ -17,10 +20,11 @@
 mod member;
 
 use std::future::poll_fn;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::{Handle, Runtime};
 
 use crate::clock::Clock;
@@ -41,8 +45,16 @@ const STALL_MS: i64 = 50;
 #[derive(Default)]
 pub struct Rounds {
     queue: Mutex<Queue>,
-    /// The runtime of the rounds' thread.
-    runtime: OnceLock<Handle>,
+    runtimes: OnceLock<Runtimes>,
+    /// Until then, turns are left to the other threads. See [`STALL_MS`].
+    stalled_mono_ms: AtomicI64,
+}
+
+struct Runtimes {
+    /// That of the rounds' thread.
+    own: Handle,
+    /// The connections' timers and blocking work stay with this one.
+    workers: Handle,
 }
 
 #[derive(Default)]
@@ -59,6 +71,8 @@ enum Thread {
     #[default]
     Absent,
     Asleep(Waker),
+    /// It sleeps on, because another thread runs the next round.
+    Replaced(Waker),
     Awake,
 }
 
@@ -94,11 +108,17 @@ impl Rounds {
         if matches!(queue.thread, Thread::Absent) || !add(&mut queue) {
             return false;
         }
-        if let Thread::Asleep(waker) = std::mem::replace(&mut queue.thread, Thread::Awake) {
-            drop(queue);
-            waker.wake();
+        if matches!(queue.thread, Thread::Asleep(_)) {
+            wake(queue, Thread::Awake);
         }
         true
+    }
+}
+
+fn wake(mut queue: MutexGuard<'_, Queue>, next: Thread) {
+    if let Thread::Asleep(waker) | Thread::Replaced(waker) = std::mem::replace(&mut queue.thread, next) {
+        drop(queue);
+        waker.wake();
     }
 }
 
@@ -113,22 +133,29 @@ fn push_below<T>(list: &mut Vec<Arc<T>>, item: &Arc<T>, limit: usize) -> bool {
 /// The thread.
 impl Rounds {
     /// Accepts work from now on. `runtime` must be passed to [`run`] next.
-    pub fn open(&self, runtime: &Runtime) {
-        self.runtime.get_or_init(|| runtime.handle().clone());
+    pub fn open(&self, runtime: &Runtime, workers: Handle) {
+        self.runtimes.get_or_init(|| Runtimes { own: runtime.handle().clone(), workers });
         self.queue.lock().thread = Thread::Awake;
     }
 
     /// The runtime with which sockets should be registered, so that a request wakes no other thread.
     pub fn runtime(&self) -> Option<&Handle> {
-        self.runtime.get()
+        self.runtimes.get().map(|runtimes| &runtimes.own)
     }
 
     /// Accepts no more work. The thread ends after what is queued, and its sockets fail from then on.
     pub fn close(&self) {
-        let before = std::mem::take(&mut self.queue.lock().thread);
-        if let Thread::Asleep(waker) = before {
-            waker.wake();
-        }
+        wake(self.queue.lock(), Thread::Absent);
+    }
+
+    /// Keeps the thread asleep, if it is. The caller must then call [`Runner::stand_in`].
+    pub(super) fn replace_thread(&self) -> bool {
+        let mut queue = self.queue.lock();
+        queue.thread = match std::mem::take(&mut queue.thread) {
+            Thread::Asleep(waker) => Thread::Replaced(waker),
+            other @ (Thread::Absent | Thread::Replaced(_) | Thread::Awake) => other,
+        };
+        matches!(queue.thread, Thread::Replaced(_))
     }
 
     /// Waits for work. Returns false if there will be none.
@@ -145,16 +172,16 @@ impl Rounds {
     }
 }
 
-/// Runs rounds until [`Rounds::close`]. The connections' timers and blocking work stay with `workers`.
-pub fn run(runtime: &Runtime, workers: Handle, router: Arc<Router>, clock: Clock) {
+/// Runs rounds until [`Rounds::close`].
+pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock) {
     let rounds = Arc::clone(&router.rounds);
-    let mut runner = Runner { router, clock, connections: Vec::new(), partitions: Vec::new(), stalled_mono_ms: 0 };
     // This is a task, because waking the future of `block_on` takes a system call even on its own thread. It has no
     // budget, which would run out in the middle of a round.
     let task = runtime.spawn(tokio::task::coop::unconstrained(async move {
-        while runner.router.rounds.next().await {
-            runner.round(&workers);
-            if !runner.router.rounds.queue.lock().is_empty() {
+        let mut runner = Runner::new(&router, &clock);
+        while router.rounds.next().await {
+            runner.round();
+            if !router.rounds.queue.lock().is_empty() {
                 // The requests that have arrived meanwhile join the next round.
                 tokio::task::yield_now().await;
             }
@@ -166,19 +193,32 @@ pub fn run(runtime: &Runtime, workers: Handle, router: Arc<Router>, clock: Clock
     }
 }
 
-/// The state of the thread. Its lists are empty between steps, and are swapped with those of the queue.
-struct Runner {
-    router: Arc<Router>,
-    clock: Clock,
+/// Runs rounds on one thread. Its lists are empty between steps, and are swapped with those of the queue.
+pub(super) struct Runner<'a> {
+    router: &'a Router,
+    clock: &'a Clock,
     connections: Vec<Arc<Member>>,
     partitions: Vec<Arc<Slot>>,
-    /// Until then, turns are left to the other threads. See [`STALL_MS`].
-    stalled_mono_ms: i64,
 }
 
-impl Runner {
-    fn round(&mut self, workers: &Handle) {
-        let _context = workers.enter();
+impl<'a> Runner<'a> {
+    pub(super) fn new(router: &'a Router, clock: &'a Clock) -> Self {
+        Self { router, clock, connections: Vec::new(), partitions: Vec::new() }
+    }
+
+    /// Runs one round after [`Rounds::replace_thread`], and leaves all further work to that thread.
+    pub(super) fn stand_in(&mut self) {
+        self.round();
+        let mut queue = self.router.rounds.queue.lock();
+        match &queue.thread {
+            Thread::Replaced(waker) if queue.is_empty() => queue.thread = Thread::Asleep(waker.clone()),
+            Thread::Replaced(_) => wake(queue, Thread::Awake),
+            Thread::Absent | Thread::Asleep(_) | Thread::Awake => {}
+        }
+    }
+
+    fn round(&mut self) {
+        let _context = self.router.rounds.runtimes.get().map(|runtimes| runtimes.workers.enter());
         self.poll_connections();
         self.run_turns();
         self.poll_connections();
@@ -193,9 +233,9 @@ impl Runner {
         if !self.router.rounds.queue.lock().has_turns() {
             return;
         }
-        let router = Arc::clone(&self.router);
+        let router = self.router;
         let (now, _one_flush) = (self.clock.now(), router.partitions.commits().batching());
-        if now.mono_ms < self.stalled_mono_ms {
+        if now.mono_ms < router.rounds.stalled_mono_ms.load(Ordering::Relaxed) {
             return self.pass_on();
         }
         let mut ended_mono_ms = now.mono_ms;
@@ -208,13 +248,13 @@ impl Runner {
         router.metrics().round_ran();
         if took_ms >= STALL_MS {
             router.metrics().round_stalled();
-            self.stalled_mono_ms = ended_mono_ms + 10 * took_ms.min(1_000);
+            router.rounds.stalled_mono_ms.store(ended_mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
         }
     }
 
     /// Gives the coordinator a turn, and then each partition with messages. Returns whether there was any.
     fn run_owners(&mut self, additions: Additions, now: Now) -> bool {
-        let router = &*self.router;
+        let router = self.router;
         let has_coordinator = std::mem::take(&mut router.rounds.queue.lock().has_coordinator);
         if has_coordinator {
             router.coordinator.turn_in_round(additions, now, router);

@@ -149,3 +149,15 @@ fn the_work_of_a_canceled_task_is_dropped_although_it_is_queued() {
     poll_connections(&rounds);
     assert_eq!(*handled.lock(), []);
 }
+
+#[test]
+fn a_thread_that_is_replaced_is_not_woken_by_work_but_by_the_close() {
+    let (rounds, wakes) = (open(), Arc::new(Wakes::default()));
+    assert!(!rounds.replace_thread(), "it is awake");
+    let waker = Waker::from(Arc::clone(&wakes));
+    assert!(pin!(rounds.next()).poll(&mut Context::from_waker(&waker)).is_pending());
+    assert!(rounds.replace_thread() && rounds.offer_coordinator());
+    assert_eq!(wakes.0.load(Ordering::Relaxed), 0);
+    rounds.close();
+    assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
+}

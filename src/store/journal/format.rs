@@ -3,6 +3,7 @@
 use bytes::{Buf, BufMut};
 
 use crate::engine::PartitionId;
+use crate::engine::batch::{AssignedBatch, Pieces};
 use crate::engine::fields::Reader;
 use crate::store::log::LogPosition;
 
@@ -45,11 +46,52 @@ pub(super) struct GroupHeader {
     pub(super) settled: u64,
 }
 
-impl<B: AsRef<[u8]>> Entry<B> {
+/// The bytes of an entry.
+pub trait Content {
+    fn size(&self) -> usize;
+
+    fn copy_to(&self, out: &mut Vec<u8>);
+}
+
+impl<B: AsRef<[u8]>> Content for B {
+    fn size(&self) -> usize {
+        self.as_ref().len()
+    }
+
+    fn copy_to(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.as_ref());
+    }
+}
+
+/// The bytes of a queued entry. Batches stay in the memory of their requests until they are copied into a group.
+pub(super) enum Held {
+    Bytes(Vec<u8>),
+    Batches { batches: Vec<AssignedBatch>, size: usize },
+}
+
+impl Content for Held {
+    fn size(&self) -> usize {
+        match self {
+            Self::Bytes(bytes) => bytes.len(),
+            Self::Batches { size, .. } => *size,
+        }
+    }
+
+    fn copy_to(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Bytes(bytes) => out.extend_from_slice(bytes),
+            Self::Batches { batches, .. } => {
+                batches.iter().flat_map(Pieces::pieces).for_each(|piece| out.extend_from_slice(piece))
+            }
+        }
+    }
+}
+
+impl<B: Content> Entry<B> {
     pub(super) fn size(&self) -> usize {
         match self {
-            Self::Rows(redo) => ENTRY_HEADER_BYTES + redo.as_ref().len(),
-            Self::Log { batches, .. } => END_BYTES + batches.as_ref().len(),
+            Self::Rows(redo) => ENTRY_HEADER_BYTES + redo.size(),
+            Self::Log { batches, .. } => END_BYTES + batches.size(),
         }
     }
 
@@ -57,13 +99,13 @@ impl<B: AsRef<[u8]>> Entry<B> {
         out.put_u8(if matches!(self, Self::Rows(_)) { ROWS } else { LOG });
         out.put_u32(u32::try_from(self.size() - ENTRY_HEADER_BYTES).unwrap_or(u32::MAX));
         match self {
-            Self::Rows(redo) => out.put_slice(redo.as_ref()),
+            Self::Rows(redo) => redo.copy_to(out),
             Self::Log { part, end, batches } => {
                 out.put_i64(part.0);
                 out.put_i64(end.base);
                 out.put_u64(end.pos);
                 out.put_i64(end.offset);
-                out.put_slice(batches.as_ref());
+                batches.copy_to(out);
             }
         }
     }
@@ -85,7 +127,7 @@ pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>
     }
 }
 
-pub(super) fn content_bytes<B: AsRef<[u8]>>(entries: &[Entry<B>]) -> usize {
+pub(super) fn content_bytes<B: Content>(entries: &[Entry<B>]) -> usize {
     entries.iter().map(Entry::size).sum()
 }
 
@@ -95,11 +137,7 @@ pub(super) fn group_bytes(content_bytes: usize) -> usize {
 }
 
 /// Encodes a group at an address in `buffer` that suits direct I/O.
-pub(super) fn encode<'a, B: AsRef<[u8]>>(
-    header: GroupHeader,
-    entries: &[Entry<B>],
-    buffer: &'a mut Vec<u8>,
-) -> &'a [u8] {
+pub(super) fn encode<'a, B: Content>(header: GroupHeader, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     let content_bytes = content_bytes(entries);
     let start = align(buffer, group_bytes(content_bytes));
     buffer.put_slice(MAGIC);

@@ -26,12 +26,13 @@ pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};
 pub use stored::StoredJournal;
 
+use crate::engine::batch::AssignedBatch;
 use crate::engine::{PartitionId, SortedMap};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::log::{LogPosition, SyncJob};
-use format::{END_BYTES, GroupHeader, HEADER_BYTES};
+use format::{END_BYTES, GroupHeader, HEADER_BYTES, Held};
 
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
@@ -73,7 +74,7 @@ pub struct Journal {
 }
 
 enum Queued {
-    Entry(Entry<Vec<u8>>),
+    Entry(Entry<Held>),
     /// A placeholder for commits that are not copied into the journal.
     FlushRows,
     /// The partition was deleted, so its end is no longer carried from half to half.
@@ -87,7 +88,7 @@ pub struct Group {
     /// The number of its last entry.
     pub last_entry: u64,
     slot: Option<Slot>,
-    entries: Vec<Entry<Vec<u8>>>,
+    entries: Vec<Entry<Held>>,
     forgotten: Vec<PartitionId>,
 }
 
@@ -136,12 +137,12 @@ impl Journal {
     pub fn add_rows(&mut self, redo: Option<Vec<u8>>) -> u64 {
         let redo = redo.filter(|redo| self.accepts(redo.len()));
         self.unsettled_rows |= redo.is_some();
-        self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(Entry::Rows(redo))))
+        self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(Entry::Rows(Held::Bytes(redo)))))
     }
 
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
-    pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<u8>) -> u64 {
-        let end = job.position();
+    pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<AssignedBatch>) -> u64 {
+        let (end, batches) = (job.position(), Held::Batches { size: AssignedBatch::size_of(&batches), batches });
         // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
         self.unsettled_logs.insert(part, job);
         self.push(Queued::Entry(Entry::Log { part, end, batches }))
@@ -149,7 +150,7 @@ impl Journal {
 
     /// Queues the fact that a log's own file is flushed up to `end`.
     pub fn add_end(&mut self, part: PartitionId, end: LogPosition) -> u64 {
-        self.push(Queued::Entry(Entry::Log { part, end, batches: Vec::new() }))
+        self.push(Queued::Entry(Entry::Log { part, end, batches: Held::Bytes(Vec::new()) }))
     }
 
     /// Forgets a partition whose deletion is durable. The caller drops the returned job, because closing a deleted file
@@ -311,7 +312,7 @@ pub struct Extension {
 }
 
 impl Slot {
-    fn write(&self, entries: &[Entry<Vec<u8>>], buffer: &mut Vec<u8>) -> Result<(), StoreError> {
+    fn write(&self, entries: &[Entry<Held>], buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         self.half.write(format::encode(self.header, entries, buffer), self.position)
     }
 }
@@ -383,7 +384,7 @@ impl Halves {
 
     /// Finds the slot for a group whose first entry has `bytes`, or returns `None` if the journal is full. If the group
     /// begins a half, the log ends are added to `entries`.
-    fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Vec<u8>>>) -> Option<Slot> {
+    fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Held>>) -> Option<Slot> {
         if bytes > self.free_bytes() {
             if !self.is_other_settled() || self.is_extending {
                 return None;
@@ -395,7 +396,11 @@ impl Halves {
             (self.position, self.first_group) = (0, self.last_group + 1);
             self.target_bytes = self.active.bytes.saturating_mul(8).min(self.limit_bytes);
             self.min_bytes = self.other.bytes.saturating_mul(4);
-            entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log { part, end, batches: Vec::new() }));
+            entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log {
+                part,
+                end,
+                batches: Held::Bytes(Vec::new()),
+            }));
         }
         Some(self.slot(self.free_bytes() - format::content_bytes(entries)))
     }
@@ -406,7 +411,7 @@ impl Halves {
         Slot { half: self.active.clone(), position: self.position, header, free_bytes, frees_other_half: false }
     }
 
-    fn written(&mut self, slot: &Slot, entries: &[Entry<Vec<u8>>]) {
+    fn written(&mut self, slot: &Slot, entries: &[Entry<Held>]) {
         let bytes = format::group_bytes(format::content_bytes(entries));
         self.position += bytes;
         self.unsettled_bytes += bytes as u64;

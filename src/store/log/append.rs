@@ -5,6 +5,8 @@ use std::io::IoSlice;
 use std::ops::Range;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use crate::engine::batch::{Header, Pieces};
 use crate::engine::log::scan::{Expected, check_header};
 use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
@@ -39,13 +41,17 @@ struct SegmentWrite {
     batches: Range<usize>,
     position: u64,
     stats: SegmentStats,
-    offsets: Vec<OffsetEntry>,
-    times: Vec<TimeEntry>,
+    offsets: SmallVec<[OffsetEntry; 2]>,
+    times: SmallVec<[TimeEntry; 2]>,
 }
 
 struct AppendPlan {
-    runs: Vec<SegmentWrite>,
-    headers: Vec<Header>,
+    /// The writes before each roll.
+    earlier: Vec<SegmentWrite>,
+    last: SegmentWrite,
+    /// The leader epochs that begin, each with its first offset.
+    epochs: Vec<(i32, Offset)>,
+    next_offset: Offset,
 }
 
 impl Log {
@@ -60,7 +66,7 @@ impl Log {
         let stats = self.stats(now_ms)?;
         let plan = self.plan(stats, batches, now_ms)?;
         let mut created = Vec::new();
-        for run in &plan.runs {
+        for run in plan.earlier.iter().chain([&plan.last]) {
             if let Err(error) = self.write_run(run, batches, &mut created) {
                 self.undo(&created, stats.bytes)?;
                 return Err(error);
@@ -132,9 +138,9 @@ impl Log {
     }
 
     fn plan<B: Pieces>(&self, stats: SegmentStats, batches: &[B], now_ms: i64) -> Result<AppendPlan, StoreError> {
-        let epoch = self.leader_epoch().unwrap_or(0);
-        let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch };
-        let mut plan = AppendPlan { runs: Vec::new(), headers: Vec::with_capacity(batches.len()) };
+        let mut epoch = self.leader_epoch();
+        let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch.unwrap_or(0) };
+        let (mut earlier, mut epochs) = (Vec::new(), Vec::new());
         let mut run = SegmentWrite::at(stats, None, 0);
         for (at, batch) in batches.iter().enumerate() {
             let [head, rest] = batch.pieces();
@@ -146,15 +152,16 @@ impl Log {
                 return Err(self.invalid_append("more than one batch in a buffer"));
             }
             if self.is_overdue(&run.stats) || run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
-                plan.runs.push(run);
+                earlier.push(run);
                 run = SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
             }
             run.add(&header, size, &self.settings);
             expected = Expected::after(&header);
-            plan.headers.push(header);
+            if epoch.replace(header.leader_epoch) != epoch {
+                epochs.push((header.leader_epoch, header.base_offset));
+            }
         }
-        plan.runs.push(run);
-        Ok(plan)
+        Ok(AppendPlan { earlier, last: run, epochs, next_offset: expected.next_offset })
     }
 
     fn write_run<B: Pieces>(
@@ -171,7 +178,8 @@ impl Log {
         }
         let segment = created.last().unwrap_or(&self.active);
         let pieces = batches.get(run.batches.clone()).unwrap_or_default();
-        let slices: Vec<IoSlice<'_>> = pieces.iter().flat_map(Pieces::pieces).map(IoSlice::new).collect();
+        let mut slices = SmallVec::<[IoSlice<'_>; 8]>::new();
+        pieces.iter().for_each(|batch| slices.extend_from_slice(&batch.pieces().map(IoSlice::new)));
         segment
             .file()?
             .write_at(&slices, run.position)
@@ -197,24 +205,20 @@ impl Log {
     /// Updates the state in memory after all writes have succeeded.
     fn commit(&mut self, plan: AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
         // Readers compare a batch with the epochs, so those come first.
-        {
-            let mut epochs = self.shared.epochs.write();
-            for header in &plan.headers {
-                if epochs.record(header.leader_epoch, header.base_offset) {
-                    self.epochs_file = FileState::Changed;
-                }
+        for (epoch, offset) in plan.epochs {
+            if self.shared.epochs.write().record(epoch, offset) {
+                self.epochs_file = FileState::Changed;
             }
         }
-        let before = self.shared.segments();
         let rolled = !created.is_empty();
         if rolled {
-            let list: Vec<_> = before.iter().cloned().chain(created.iter().cloned()).collect();
+            let list: Vec<_> = self.shared.segments().iter().cloned().chain(created.iter().cloned()).collect();
             self.dir = FileState::Changed;
             *self.shared.segments.write() = Arc::new(list);
         }
         let mut created = created.into_iter();
         let mut written = 0_u64;
-        for run in plan.runs {
+        for run in plan.earlier.iter().chain([&plan.last]) {
             if run.starts.is_some() {
                 self.close_time_index();
                 self.active.close_file();
@@ -223,14 +227,14 @@ impl Log {
             written = written.saturating_add(run.stats.bytes.saturating_sub(run.position));
             self.grow(run);
         }
-        self.next_offset = plan.headers.last().map_or(self.next_offset, Header::next_offset);
+        self.next_offset = plan.next_offset;
         self.unverified_bytes = self.unverified_bytes.saturating_add(written);
         Appended { next_offset: self.next_offset, bytes: written, rolled }
     }
 
-    fn grow(&mut self, run: SegmentWrite) {
-        run.offsets.into_iter().for_each(|entry| self.active.offsets.push(entry));
-        run.times.into_iter().for_each(|entry| self.active.times.push(entry));
+    fn grow(&mut self, run: &SegmentWrite) {
+        run.offsets.iter().for_each(|entry| self.active.offsets.push(*entry));
+        run.times.iter().for_each(|entry| self.active.times.push(*entry));
         self.active.set_largest(run.stats.largest);
         self.active.checked.add_written(run.position..run.stats.bytes);
         self.active.set_bytes(run.stats.bytes);
@@ -309,14 +313,15 @@ impl SyncJob {
 
 impl SegmentWrite {
     fn at(stats: SegmentStats, starts: Option<Offset>, first: usize) -> Self {
-        Self { starts, batches: first..first, position: stats.bytes, stats, offsets: Vec::new(), times: Vec::new() }
+        let (offsets, times) = (SmallVec::new(), SmallVec::new());
+        Self { starts, batches: first..first, position: stats.bytes, stats, offsets, times }
     }
 
     fn add(&mut self, header: &Header, size: usize, settings: &SegmentSettings) {
         let (stats, offset, time) = self.stats.with(header, as_u64(size), settings.index_interval_bytes);
         self.stats = stats;
-        self.offsets.extend(offset);
-        self.times.extend(time);
+        offset.into_iter().for_each(|entry| self.offsets.push(entry));
+        time.into_iter().for_each(|entry| self.times.push(entry));
         self.batches.end += 1;
     }
 }

@@ -1,8 +1,13 @@
-use super::{RequestHeader, correlation_id, response, take_request, unsupported_api_versions};
+use super::{RequestHeader, correlation_id, put_response, take_request, unsupported_api_versions};
 use crate::wire::{Api, Malformed};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsResponse, RequestHeader as Theirs, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes, encode_request_header_into_buffer};
+
+fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<Bytes> {
+    let mut out = BytesMut::new();
+    put_response(&mut out, api, version, correlation_id, body_bytes).map(|()| out.freeze())
+}
 
 /// Every API and version, with and without a client id: C-111.
 #[test]

@@ -351,8 +351,12 @@ impl World<'_> {
         self.crash();
         self.harness.disk.power().on();
         self.harness.run_for(2 * i64::from(writer::TIMEOUT_MS));
+        // The last record is a tombstone in a quarter of the runs, which must stay although it expires.
+        Writer::new(None).act(&mut self.harness, self.part, &mut self.dice);
+        self.harness.run_until_idle();
         self.follow();
         for rolls in (0..500).map(|round| round == 0) {
+            self.harness.advance(self.settings.delete_retention_ms + self.settings.follow_up_ms);
             let limits = PassLimits { map_bytes: 4_096, seed: 0, step_bytes: u64::MAX, low_free_bytes: 0 };
             let mut job = Job::new(Compaction { min_dirty_ratio: 0.0, ..self.settings }, limits, rolls);
             let last = loop {

@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 
 use super::ordering::{ready, to_markers};
 use crate::config::Durability;
+use crate::engine::group::{GroupReply, LeavingMember};
 use crate::engine::{Outcome, PartitionId, Refusal, ReplyTo, TopicId};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::messages::PartitionMessage;
+use crate::runtime::harness::requests::group;
+use crate::runtime::messages::{Command, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
@@ -262,4 +264,30 @@ fn the_first_marker_of_a_partition_waits_until_it_is_stored_as_transactional() {
     assert_eq!(harness.log_end(p), 1);
     harness.run_until_idle();
     assert_eq!(harness.markers(p).len(), 1);
+}
+
+#[test]
+fn a_heartbeat_waits_for_the_flush_of_a_group_but_not_of_a_transaction() {
+    for journal_bytes in JOURNALS {
+        let (mut harness, p, _, a) = ready(with(journal_bytes));
+        let claim = harness.member("g", "m");
+        harness.send_add("a", a, &[p]);
+        let beat = harness.send(Command::Heartbeat(group("g"), claim.clone()));
+        harness.turn_coordinator();
+        assert!(matches!(harness.group_reply(beat), GroupReply::Heartbeat(Ok(()))));
+
+        let leaving = LeavingMember { member: claim.member.clone(), instance: None, reason: None };
+        harness.send(Command::Leave(group("g"), vec![leaving]));
+        // The first one shares the commit that empties the group, and the second one follows it.
+        let beats = [0, 1].map(|_| {
+            let beat = harness.send(Command::Heartbeat(group("g"), claim.clone()));
+            harness.turn_coordinator();
+            beat
+        });
+        assert_eq!(beats.map(|beat| harness.has_reply(beat)), [false; 2]);
+        harness.write_queued();
+        for beat in beats {
+            assert!(matches!(harness.group_reply(beat), GroupReply::Heartbeat(Err(Refusal::UnknownMemberId))));
+        }
+    }
 }

@@ -20,12 +20,12 @@ impl PartitionOwner {
     /// Every request gets a reply, even if the reload finds damage.
     pub(super) fn after_failed_write(
         &mut self,
-        mut buffer: TurnBuffer,
+        buffer: &mut TurnBuffer,
         error: &StoreError,
         turn: &mut PartitionTurn,
     ) -> Result<(), StoreError> {
         self.warn("append refused", error);
-        turn.at_once.append(&mut buffer.on_failure);
+        turn.at_once.extend(buffer.on_failure.drain(..).map(|(to, reply)| Outgoing::Reply(to, reply)));
         let reloaded = self.reload();
         for header in &buffer.sequenced {
             self.engine.pending_retries().record(header, self.last_turn);
@@ -41,12 +41,12 @@ impl PartitionOwner {
         if !buffer.decision_ids.is_empty() {
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(
                 self.part,
-                buffer.decision_ids,
+                std::mem::take(&mut buffer.decision_ids),
                 result,
             )));
         }
         if turn.damaged.is_some() {
-            let seals = buffer.seals.into_iter();
+            let seals = buffer.seals.drain(..);
             turn.at_once.extend(seals.map(|(seal, _)| seal_report(seal, SEALED_DAMAGED)));
             return Ok(());
         }
@@ -55,8 +55,7 @@ impl PartitionOwner {
         }
         // A seal may have covered batches of the failed write.
         let end = self.log.next_offset();
-        buffer.seals.iter_mut().for_each(|seal| seal.1 = seal.1.min(end));
-        self.report_seals(buffer.seals, turn);
+        buffer.seals.drain(..).for_each(|(seal, sealed_end)| self.report_seal(seal, sealed_end.min(end), turn));
         Ok(())
     }
 
@@ -98,7 +97,7 @@ impl PartitionOwner {
             PartitionMessage::Seal { id, producer_id, number, round } => {
                 self.sealed.insert((producer_id, number));
                 let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
-                self.report_seals(vec![(seal, self.log.next_offset())], turn);
+                self.report_seal(seal, self.log.next_offset(), turn);
             }
             PartitionMessage::Unseal { producer_id, number } => {
                 self.sealed.remove(&(producer_id, number));
