@@ -237,7 +237,8 @@ impl PartitionRecovery<'_> {
         Ok(())
     }
 
-    /// Restores the grants of all open transactions, so that they can continue to write.
+    /// Restores the grants of the open transactions, so that they can continue to write. The coordinator does that later for
+    /// a partition with a marker that it has to retire first.
     fn grant(&mut self, opened: &mut SortedMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
         let mut grants: SortedMap<PartitionId, Vec<PartitionMessage>> = SortedMap::new();
         for (id, txn, ongoing) in self.coordinator.open_transactions() {
@@ -247,6 +248,7 @@ impl PartitionRecovery<'_> {
                 grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));
             }
         }
+        self.coordinator.markers_without_end().for_each(|(part, _)| drop(grants.remove(&part)));
         for (part, grants) in grants {
             if let Some(opened) = opened.get_mut(&part) {
                 opened.owner.turn_to_disk(grants, self.now)?;

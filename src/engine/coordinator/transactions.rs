@@ -401,6 +401,14 @@ impl CoordinatorState {
         marker.is_some_and(|marker| marker.state == MarkerState::Synced && marker.sealed_end == Offset::MAX)
     }
 
+    /// Returns the partition and decision of each marker that still has to be retired.
+    pub fn markers_without_end(&self) -> impl Iterator<Item = (PartitionId, u64)> {
+        self.pending_decisions().flat_map(|(decision_id, decision)| {
+            let parts = decision.parts.iter().filter(|(_, marker)| marker.sealed_end == Offset::MAX);
+            parts.map(move |(part, _)| (*part, decision_id))
+        })
+    }
+
     /// Stores that the marker ends no further transaction. The row may stay for long if another partition is damaged.
     pub fn retire_marker(&mut self, decision_id: u64, part: PartitionId) {
         let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return };

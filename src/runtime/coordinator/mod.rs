@@ -100,8 +100,14 @@ pub struct Coordinator {
     ending_this_turn: SortedSet<u64>,
     /// The number of seal rounds started so far.
     rounds: u64,
-    /// Partitions whose `transactional` flag is not flushed yet. All their grants wait for that flush.
+    /// Partitions whose `transactional` flag, or the retirement of whose last marker, is not flushed yet. All their grants
+    /// wait for that flush.
     first_unflushed: SortedSet<PartitionId>,
+    /// The markers without a known end that startup could not write, by partition and decision. Until they are written and
+    /// retired their partition gets no grant, because the next startup would let them end the transaction that follows.
+    unretired: SortedSet<(PartitionId, u64)>,
+    /// The written markers whose retirement is not stored yet.
+    retiring: Vec<(PartitionId, u64)>,
     waiting: SortedMap<TransactionalId, Vec<WaitingRequest>>,
     /// The decisions with marker reports that `complete_decisions` has not checked yet.
     progressed: SortedSet<u64>,
@@ -241,6 +247,7 @@ enum AfterCommit {
     },
     /// Drops a seal round whose transaction is no longer open.
     Void(TransactionalId),
+    Retired(PartitionId, u64),
     Catalog(CatalogChange),
     Reset(ResetSummary),
     /// Sends a reply after the messages of earlier actions, such as a catalog update.
@@ -265,6 +272,8 @@ impl Coordinator {
             events.emit(&Event::FoundDecided { decision_id, pending });
         }
         Self {
+            unretired: state.markers_without_end().collect(),
+            retiring: Vec::new(),
             state,
             store,
             settings,
@@ -388,7 +397,7 @@ impl Coordinator {
             CoordinatorMessage::MarkersWritten(part, decision_ids, result) => {
                 self.on_marker_result(part, &decision_ids, result, now);
                 let retired = decision_ids.into_iter().filter(|id| self.state.must_retire_marker(*id, part));
-                steps.extend(retired.map(|decision_id| Step::RetireMarker(decision_id, part)));
+                self.retiring.extend(retired.map(|decision_id| (part, decision_id)));
             }
             CoordinatorMessage::Checkpoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
@@ -420,6 +429,7 @@ impl Coordinator {
             .map(|(id, _)| id.clone())
             .collect();
         steps.extend(retries.into_iter().map(Step::Decide));
+        steps.extend(self.retiring.drain(..).map(|(part, decision_id)| Step::RetireMarker(decision_id, part)));
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
             self.next_upkeep_mono_ms =
@@ -508,7 +518,10 @@ impl Coordinator {
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
             Step::LockTimer(key) => self.expire_locks(key, now, effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
-            Step::RetireMarker(decision_id, part) => self.state.retire_marker(*decision_id, *part),
+            Step::RetireMarker(decision_id, part) => {
+                self.state.retire_marker(*decision_id, *part);
+                effects.after_commit.push(AfterCommit::Retired(*part, *decision_id));
+            }
             Step::Checkpoint(part, point, log_start) => {
                 if let Some(stored) = self.state.part(*part).copied() {
                     let log_start = stored.log_start.max(*log_start);
@@ -552,7 +565,8 @@ impl Coordinator {
             Step::MoveLogStart(MoveLogStart { part, to, .. }) => {
                 effects.held.push(Outgoing::Partition(*part, PartitionMessage::LogStartRefused { to: *to }));
             }
-            Step::TimeOut(_) | Step::RetireMarker(..) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
+            Step::RetireMarker(decision_id, part) => self.retiring.push((*part, *decision_id)),
+            Step::TimeOut(_) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
         }
         effects
     }
@@ -579,6 +593,7 @@ impl Coordinator {
             }
             AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
             AfterCommit::Void(id) => self.void_seal_round(&id, turn),
+            AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),
             AfterCommit::Catalog(_) => {
                 let Some(all) = changes.take() else { return };
                 turn.held.extend(self.cancel_markers(&all.deleted));

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::end_txn::EndRequest;
-use super::{Coordinator, Effects};
+use super::{Coordinator, CoordinatorTurn, Effects};
 use crate::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
 use crate::engine::coordinator::transactions::{AddedPartitions, InitOutcome};
 use crate::engine::partition::{Grant, TxnProtocol};
@@ -80,7 +80,7 @@ impl Coordinator {
                 // also keeps a repeated request behind the grants of the first one.
                 let waits = addition.parts().any(|part| self.first_unflushed.contains(part));
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
-                let parts = granted.parts.into_iter();
+                let parts = granted.parts.into_iter().filter(|part| self.may_grant(*part));
                 outbox.extend(parts.map(|part| grant(claimed, granted.number, granted.started_wall_ms, part)));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
                 if !granted.first_ever.is_empty() {
@@ -126,7 +126,7 @@ impl Coordinator {
         effects: &mut Effects,
     ) {
         match self.state.verify_partition(claimed, part) {
-            Ok(_) if self.is_ending(claimed.id) => {
+            Ok(_) if self.is_ending(claimed.id) || !self.may_grant(part) => {
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
             }
             Ok(number) => {
@@ -137,6 +137,18 @@ impl Coordinator {
                 outbox.push(Outgoing::Reply(to, Reply::Done));
             }
             Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+        }
+    }
+
+    fn may_grant(&self, part: PartitionId) -> bool {
+        self.unretired.is_empty() || self.unretired.range((part, 0)..=(part, u64::MAX)).next().is_none()
+    }
+
+    /// Lets the partition have grants again once the retirement of its last such marker is on disk.
+    pub(super) fn on_retired(&mut self, part: PartitionId, decision_id: u64, turn: &mut CoordinatorTurn) {
+        if self.unretired.remove(&(part, decision_id)) && self.may_grant(part) {
+            self.first_unflushed.insert(part);
+            turn.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(vec![part])));
         }
     }
 

@@ -165,6 +165,35 @@ fn a_deferred_marker_does_not_end_the_next_transaction_while_another_partition_s
 }
 
 #[test]
+fn a_deferred_marker_that_is_written_after_startup_is_retired_on_disk_before_the_next_grant() {
+    for (operation, fault) in [(Operation::Open, DiskFault::TooManyFiles), (Operation::Write, DiskFault::NoSpace)] {
+        let (mut harness, p, _, a) = with_open_transaction(with(0));
+        harness.restart_failing(p, Operation::Read, DiskFault::Io);
+        harness.send_end("a", a, Outcome::Commit);
+        harness.run_for(6_000);
+        harness.add("a", a, &[p]);
+        harness.restart_failing(p, operation, fault);
+        let early = harness.send_verify("a", a, p);
+        assert_eq!(harness.run_until_reply(early), Err(Refusal::ConcurrentTransactions), "{operation:?}");
+
+        harness.disk.faults().clear();
+        let batch = harness.send_produce("a", (a, 1), p);
+        harness.turn_part(p);
+        assert!(matches!(harness.take_reply(batch), Reply::Unverified), "{operation:?}");
+        harness.turn_coordinator();
+        let late = harness.send_verify("a", a, p);
+        harness.turn_coordinator();
+        assert!(!harness.has_reply(late), "{operation:?}");
+        assert_eq!(harness.run_until_reply(late), Ok(()));
+
+        harness.send_produce("a", (a, 1), p);
+        harness.turn_part(p);
+        harness.cut_and_restart(PowerCut::LoseNothing, 0);
+        assert_eq!((harness.read_committed(p).len(), harness.last_stable(p)), (1, 2), "{operation:?}");
+    }
+}
+
+#[test]
 fn a_single_failed_read_does_not_take_a_partition_out_of_service() {
     for operation in [Operation::Open, Operation::List, Operation::Read, Operation::Stat] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
