@@ -111,6 +111,8 @@ pub struct CoordinatorState {
     admitted: Usage,
     reached_limit: Option<(ReachedLimit, String)>,
     next_order: u64,
+    /// The decisions below this number were loaded at startup.
+    first_order_of_run: u64,
     rows: Rows,
     timers: Timers,
 }

@@ -99,6 +99,7 @@ impl CoordinatorState {
             }
             coordinator.pending_markers.put(decision_id, decision);
         }
+        coordinator.first_order_of_run = coordinator.next_order;
         coordinator.count_decided_offsets();
         let cleanup = coordinator.rows.clone();
         coordinator.commit();

@@ -394,17 +394,25 @@ impl CoordinatorState {
         }
     }
 
-    /// Whether a marker is on disk whose partition was damaged at the seal. Such a marker has no known end, so a startup
-    /// that repeated it would end the producer's next transaction.
+    /// Whether a startup that repeated the marker could end the producer's next transaction, because that may begin below
+    /// `sealed_end`. A partition that was damaged at the seal has reported no end. An abort does not wait for the disk, so
+    /// a power cut before this run may have left the log shorter than its end.
+    fn lacks_end(&self, decision_id: u64, decision: &PendingMarkers, marker: &PendingMarker) -> bool {
+        let may_be_shorter = decision.outcome == Outcome::Abort && decision_id < self.first_order_of_run;
+        marker.sealed_end == Offset::MAX || may_be_shorter && marker.sealed_end > 0
+    }
+
+    /// Whether such a marker is on disk.
     pub fn must_retire_marker(&self, decision_id: u64, part: PartitionId) -> bool {
-        let marker = self.pending_markers.get(&decision_id).and_then(|decision| decision.parts.get(&part));
-        marker.is_some_and(|marker| marker.state == MarkerState::Synced && marker.sealed_end == Offset::MAX)
+        let Some(decision) = self.pending_markers.get(&decision_id) else { return false };
+        let written = decision.parts.get(&part).filter(|marker| marker.state == MarkerState::Synced);
+        written.is_some_and(|marker| self.lacks_end(decision_id, decision, marker))
     }
 
     /// Returns the partition and decision of each marker that still has to be retired.
     pub fn markers_without_end(&self) -> impl Iterator<Item = (PartitionId, u64)> {
-        self.pending_decisions().flat_map(|(decision_id, decision)| {
-            let parts = decision.parts.iter().filter(|(_, marker)| marker.sealed_end == Offset::MAX);
+        self.pending_decisions().flat_map(move |(decision_id, decision)| {
+            let parts = decision.parts.iter().filter(move |(_, marker)| self.lacks_end(decision_id, decision, marker));
             parts.map(move |(part, _)| (*part, decision_id))
         })
     }

@@ -166,7 +166,7 @@ enum Step {
     LockTimer((GroupId, PartitionId)),
     /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
-    /// Stores that the marker of a partition that was damaged at the seal is on disk.
+    /// Stores that a marker without a known end is on disk.
     RetireMarker(u64, PartitionId),
     /// Stores a partition's recovery point and log start.
     Checkpoint(PartitionId, RecoveryPoint, Offset),

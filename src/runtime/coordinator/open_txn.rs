@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::end_txn::EndRequest;
-use super::{Coordinator, CoordinatorTurn, Effects};
+use super::{Coordinator, CoordinatorTurn, Effects, FlushLevel};
 use crate::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
 use crate::engine::coordinator::transactions::{AddedPartitions, InitOutcome};
 use crate::engine::partition::{Grant, TxnProtocol};
@@ -148,6 +148,7 @@ impl Coordinator {
     pub(super) fn on_retired(&mut self, part: PartitionId, decision_id: u64, turn: &mut CoordinatorTurn) {
         if self.unretired.remove(&(part, decision_id)) && self.may_grant(part) {
             self.first_unflushed.insert(part);
+            turn.needs = FlushLevel::Disk;
             turn.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(vec![part])));
         }
     }

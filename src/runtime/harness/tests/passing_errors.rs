@@ -194,6 +194,32 @@ fn a_deferred_marker_that_is_written_after_startup_is_retired_on_disk_before_the
 }
 
 #[test]
+fn an_abort_whose_records_a_power_cut_removed_does_not_end_the_next_transaction() {
+    let (mut harness, p, q, a) = with_open_transaction(with(0));
+    (1..4).for_each(|sequence| {
+        harness.send_produce("a", (a, sequence), p);
+    });
+    harness.turn_part(p);
+    harness.send_end("a", a, Outcome::Abort);
+    harness.turn_coordinator();
+    [p, q].into_iter().for_each(|part| harness.turn_part(part));
+    harness.turn_coordinator();
+    harness.write_queued();
+    assert_eq!(harness.fake().load().pending_markers[0].1.parts[&p].sealed_end, 4);
+    // The damaged partition keeps the decision's row.
+    let disk = harness.disk.crash(PowerCut::LoseAll);
+    disk.faults().add(Rule::always(Operation::Read, &harness.log_dir(q).display().to_string(), DiskFault::Io));
+    harness.restart(disk, usize::MAX);
+    harness.run_for(6_000);
+    harness.add("a", a, &[p]);
+    assert_eq!(harness.produce("a", (a, 1), p), 2);
+    harness.restart_failing(q, Operation::Read, DiskFault::Io);
+    harness.run_for(6_000);
+    assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
+    assert_eq!(harness.read_committed(p).len(), 1);
+}
+
+#[test]
 fn a_single_failed_read_does_not_take_a_partition_out_of_service() {
     for operation in [Operation::Open, Operation::List, Operation::Read, Operation::Stat] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
