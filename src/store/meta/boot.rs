@@ -99,8 +99,8 @@ impl Meta {
         // `checkpoint_birth` below flushes the commits before it.
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         schema::migrate(&mut db, migrated)?;
-        if let Some(mut left) = left.filter(|left| left.recent.count() > 0) {
-            left.fold(&db, &**disk, stored.get_or_insert_default())?;
+        if let Some(mut left) = left {
+            left.fold(&db, &**disk, Checksum::beside_journal(stored.as_mut())?)?;
         }
         if evidence.was_stopped() {
             copied::remove_stop_file(&**disk)?;

@@ -71,6 +71,11 @@ impl Checksum {
         }
     }
 
+    /// Only an earlier release deletes the row, and none of them opens a database that has the table `recent` in use.
+    pub(super) fn beside_journal(stored: Option<&mut Self>) -> Result<&mut Self, StoreError> {
+        stored.ok_or_else(|| damaged("its checksum is missing"))
+    }
+
     /// Creates the table if it is missing.
     pub(super) fn create_table(db: &Connection) -> Result<(), Error> {
         db.execute_batch(TABLE)

@@ -193,7 +193,7 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
 
 fn fold_recent(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     let Some(mut left) = journal::BesideJournal::read(db)? else { return Ok(()) };
-    left.fold(db, disk, &mut Checksum::read(db)?.unwrap_or_default())
+    left.fold(db, disk, Checksum::beside_journal(Checksum::read(db)?.as_mut())?)
 }
 
 /// Accepts the copy that a backup has just made, whose write-ahead log must have `log_bytes` of valid frames. If it has

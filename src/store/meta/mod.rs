@@ -149,7 +149,7 @@ impl Meta {
         let has_redo = is_journaled && self.journal.is_some();
         let (db, disk, folds) = (&self.db, &*self.disk, self.recent_commits());
         match &mut self.journal {
-            Some(BesideJournal { recent, .. }) if is_journaled && recent.has_room_for(statements) => {
+            Some(BesideJournal { recent, .. }) if is_journaled && recent.has_room_for(statements, disk) => {
                 recent.commit(db, number, statements)?;
             }
             beside => {

@@ -11,6 +11,7 @@ use super::checksum::{Checksum, damaged, unreadable};
 use super::redo::{self, KnownRows};
 use crate::engine::fields::Reader;
 use crate::store::StoreError;
+use crate::store::disk::Disk;
 
 /// Earlier releases see an empty table, because they refuse the version in which it has rows.
 pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER PRIMARY KEY, body BLOB NOT NULL)";
@@ -19,6 +20,8 @@ pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER 
 const SLOTS: usize = if cfg!(simulator) { 5 } else { 64 };
 /// A slot fills a page of 1 KiB. All have the same size, because SQLite then overwrites one without touching another page.
 const SLOT_BYTES: usize = if cfg!(simulator) { 200 } else { 980 };
+/// The free space below which no slot is created. It is many times what all slots take.
+const MIN_FREE_BYTES: u64 = 16 * (SLOTS * SLOT_BYTES) as u64;
 /// The checksum, the commit's number, and the length of the statements in this slot.
 const HEADER_BYTES: usize = 16;
 const CONTENT_BYTES: usize = SLOT_BYTES - HEADER_BYTES;
@@ -52,8 +55,11 @@ impl Recent {
         self.lengths.iter().take(count).sum()
     }
 
-    pub(super) fn has_room_for(&self, statements: &[u8]) -> bool {
-        self.used_slots + slots_for(statements) <= SLOTS
+    /// A new slot makes the database grow, which would keep a full disk from reusing the write-ahead log. So none is created
+    /// unless the disk is known to have space.
+    pub(super) fn has_room_for(&self, statements: &[u8], disk: &dyn Disk) -> bool {
+        let end = self.used_slots + slots_for(statements);
+        end <= self.created_slots || end <= SLOTS && disk.free_bytes().is_ok_and(|free| free >= MIN_FREE_BYTES)
     }
 
     /// Commits the statements. A transaction may still be open after a failure.
@@ -76,7 +82,9 @@ impl Recent {
     }
 
     fn write_slot(&self, db: &Connection, slot: usize, number: u64, content: &[u8]) -> Result<(), Error> {
-        let (key, length) = (i64::try_from(slot).unwrap_or(0), u32::try_from(content.len()).unwrap_or(0));
+        let (Ok(key), Ok(length)) = (i64::try_from(slot), u32::try_from(content.len())) else {
+            return Err(Error::InvalidQuery);
+        };
         let mut body = [0; SLOT_BYTES];
         let (checksum, summed) = body.split_at_mut(HEADER_BYTES + content.len()).0.split_at_mut(4);
         let mut fields = &mut *summed;

@@ -216,6 +216,7 @@ fn a_row_that_changes_or_vanishes_is_damage_and_verify_says_so() {
         "UPDATE journal SET applied = 1",
         "UPDATE recent SET body = zeroblob(length(body)) WHERE slot = 1",
         "DELETE FROM recent WHERE slot = 0",
+        "DELETE FROM checksum",
         "DROP TABLE acl",
         "ALTER TABLE part RENAME COLUMN snapshot_at TO snapshot_as",
     ] {

@@ -28,9 +28,11 @@ fn offsets(parts: impl Iterator<Item = i64>, offset: i64) -> Rows {
 
 /// Returns the store, and the sum of its offsets.
 fn start(disk: &MemDisk, journal_id: u64) -> (Box<StoreWithReserve>, i64) {
-    vfs::mount("full-meta", disk);
+    // Tests run side by side, each on a thread with its name.
+    let mount = std::thread::current().name().unwrap().replace("::", "-");
+    vfs::mount(&mount, disk);
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let (mut meta, ..) = Meta::open(&disk, Path::new("/full-meta"), "cluster", 0).unwrap();
+    let (mut meta, ..) = Meta::open(&disk, &Path::new("/").join(mount), "cluster", 0).unwrap();
     let space = Arc::new(Space::new(Arc::clone(&disk), SpaceLimits::OFF));
     let rows = journal::start(&disk, &space, &mut meta, journal_id, 1 << 20).unwrap().rows;
     let sum = rows.offsets.iter().map(|(_, stored)| stored.position.offset).sum();
@@ -57,4 +59,20 @@ fn commits_that_overwrite_rows_and_the_shutdown_need_no_space() {
     store.close().unwrap();
     disk.set_capacity(u64::MAX);
     assert_eq!(start(&disk, 3).1, 2 * 24);
+}
+
+/// A new slot makes the database grow, after which no checkpoint fits and the write-ahead log cannot be reused.
+#[test]
+fn a_full_disk_gets_no_new_slots() {
+    let disk = MemDisk::default();
+    let mut store = start(&disk, 1).0;
+    store.commit(&offsets(0..20, 0)).unwrap();
+    assert!(store.reuse_wal().unwrap());
+    disk.set_capacity(disk.used_bytes());
+    for number in 1..=24 {
+        store.commit(&offsets(0..1, number)).unwrap_or_else(|error| panic!("{number}: {error}"));
+    }
+    store.close().unwrap();
+    disk.set_capacity(u64::MAX);
+    assert_eq!(start(&disk, 2).1, 24);
 }
