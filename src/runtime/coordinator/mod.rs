@@ -6,7 +6,7 @@
 //!    the timers.
 //! 2. `store_steps` runs the steps on an uncommitted layer over the state, and stores their rows in one commit. If the
 //!    commit fails, the layer is discarded.
-//! 3. `apply` executes the [`Effects`] of the steps, and `send_markers` requests the markers that are due.
+//! 3. `apply` (`effects.rs`) executes the [`Effects`] of the steps, and `send_markers` requests the markers that are due.
 //!
 //! An outgoing message that depends on this commit or an earlier one is *held* until the commit is flushed. These are
 //! sent at once instead:
@@ -20,6 +20,7 @@
 
 pub(super) mod admin;
 mod dispatch;
+mod effects;
 mod end_txn;
 mod groups;
 pub mod inbox;
@@ -34,24 +35,21 @@ use smallvec::SmallVec;
 
 use crate::config::Config;
 use crate::engine::catalog::Defaults;
-use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
 use crate::engine::group::AnyGroup;
 use crate::engine::partition::MarkerRequest;
-use crate::engine::txn::end::Resolution;
 use crate::engine::{
-    GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TransactionalId,
-    group,
+    GroupId, Now, Offset, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId, group,
 };
 use crate::known_bugs::{Bug, is_in};
-use crate::runtime::events::{Decision, Event, Events};
+use crate::runtime::events::{Event, Events};
 use crate::runtime::faults::Faults;
-use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
-use end_txn::{EndRequest, Ending};
+use effects::{AfterCommit, CatalogChange, Effects};
+use end_txn::Ending;
 use waiting::WaitingRequest;
 
 /// The delay before a group's timer runs again after a full disk.
@@ -175,85 +173,6 @@ enum Step {
     Upkeep,
     /// Replies `NotCoordinator` to waiting group members.
     Stop,
-}
-
-/// The effects of some steps. They are applied only after the steps are stored.
-#[derive(Debug, Default)]
-struct Effects {
-    /// Messages that need the commit written, but not flushed.
-    at_once: Vec<Outgoing>,
-    /// Messages that wait for the flush.
-    held: Vec<Outgoing>,
-    heartbeats: Vec<Outgoing>,
-    /// See [`CoordinatorTurn::concerns_groups`].
-    concerns_groups: bool,
-    after_commit: Vec<AfterCommit>,
-    /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
-    /// actions, and follow those of an earlier step's actions.
-    step_ends: Vec<[usize; 3]>,
-}
-
-impl Effects {
-    fn end_step(&mut self) {
-        if self.after_commit.len() > self.step_ends.last().map_or(0, |[.., actions]| *actions) {
-            self.step_ends.push([self.at_once.len(), self.held.len(), self.after_commit.len()]);
-        }
-    }
-
-    fn reply(&mut self, to: ReplyTo, reply: Reply) {
-        self.held.push(Outgoing::Reply(to, reply));
-    }
-
-    fn reply_result(&mut self, to: ReplyTo, result: Result<(), Refusal>) {
-        self.reply(to, result.map_or_else(Reply::Refused, |()| Reply::Done));
-    }
-
-    fn emit(&mut self, event: Event<'static>) {
-        self.after_commit.push(AfterCommit::Emit(event));
-    }
-
-    fn fenced(&mut self, fencing: Fencing) {
-        self.after_commit.push(AfterCommit::Fenced(Box::new(fencing)));
-    }
-}
-
-#[derive(Debug, Default)]
-struct CatalogChange {
-    created: Vec<(PartitionId, PartitionRow)>,
-    deleted: Vec<PartitionId>,
-    changed: Vec<TopicId>,
-}
-
-/// An action outside the layered state. It cannot be rolled back, so it runs only after the commit.
-#[derive(Debug)]
-enum AfterCommit {
-    /// Starts or joins a seal round.
-    StartEnding {
-        id: TransactionalId,
-        number: u64,
-        request: EndRequest,
-    },
-    Decided {
-        id: TransactionalId,
-        decision: Decision,
-        resolution: Resolution,
-        /// The id's producer right after the decision. A later step of the turn may replace it.
-        next: Producer,
-    },
-    /// Makes a request wait until the id's decision is complete.
-    Wait {
-        id: TransactionalId,
-        waiting: WaitingRequest,
-    },
-    /// Drops a seal round whose transaction is no longer open.
-    Void(TransactionalId),
-    Retired(PartitionId, u64),
-    Catalog(CatalogChange),
-    Reset(ResetSummary),
-    /// Sends a reply after the messages of earlier actions, such as a catalog update.
-    Reply(ReplyTo, Reply),
-    Fenced(Box<Fencing>),
-    Emit(Event<'static>),
 }
 
 impl Coordinator {
@@ -569,43 +488,5 @@ impl Coordinator {
             Step::TimeOut(_) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
         }
         effects
-    }
-
-    fn apply(&mut self, effects: Effects, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
-        turn.at_once.reserve(effects.at_once.len() + 2 * effects.step_ends.len());
-        let (mut at_once, mut held) = (effects.at_once.into_iter(), effects.held.into_iter());
-        let (mut actions, mut done) = (effects.after_commit.into_iter(), [0; 3]);
-        for end in effects.step_ends.into_iter().chain([[usize::MAX; 3]]) {
-            turn.at_once.extend(at_once.by_ref().take(end[0] - done[0]));
-            turn.held.extend(held.by_ref().take(end[1] - done[1]));
-            actions.by_ref().take(end[2] - done[2]).for_each(|action| self.act(action, now, changes, turn));
-            done = end;
-        }
-        turn.heartbeats.extend(effects.heartbeats);
-        turn.concerns_groups |= effects.concerns_groups;
-    }
-
-    fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
-        match action {
-            AfterCommit::StartEnding { id, number, request } => self.start_seal_round(&id, number, request, now, turn),
-            AfterCommit::Decided { id, decision, resolution, next } => {
-                self.on_decided(&id, decision, resolution, next, turn)
-            }
-            AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
-            AfterCommit::Void(id) => self.void_seal_round(&id, turn),
-            AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),
-            AfterCommit::Catalog(_) => {
-                let Some(all) = changes.take() else { return };
-                turn.held.extend(self.cancel_markers(&all.deleted));
-                turn.held.push(self.catalog_update(all));
-            }
-            AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
-            AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
-            AfterCommit::Fenced(fencing) => {
-                let previous = self.events.previous_client(&fencing);
-                self.events.emit(&Event::Fenced { fencing: &fencing, previous });
-            }
-            AfterCommit::Emit(event) => self.events.emit(&event),
-        }
     }
 }

@@ -1,0 +1,137 @@
+//! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
+
+use super::end_txn::EndRequest;
+use super::waiting::WaitingRequest;
+use super::{Coordinator, CoordinatorTurn};
+use crate::engine::coordinator::reset::ResetSummary;
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::txn::end::Resolution;
+use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use crate::runtime::events::{Decision, Event};
+use crate::runtime::fencing::Fencing;
+use crate::runtime::messages::{Outgoing, Reply};
+
+/// The effects of some steps. They are applied only after the steps are stored.
+#[derive(Debug, Default)]
+pub(super) struct Effects {
+    /// Messages that need the commit written, but not flushed.
+    pub(super) at_once: Vec<Outgoing>,
+    /// Messages that wait for the flush.
+    pub(super) held: Vec<Outgoing>,
+    pub(super) heartbeats: Vec<Outgoing>,
+    /// See [`CoordinatorTurn::concerns_groups`].
+    pub(super) concerns_groups: bool,
+    pub(super) after_commit: Vec<AfterCommit>,
+    /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
+    /// actions, and follow those of an earlier step's actions.
+    step_ends: Vec<[usize; 3]>,
+}
+
+impl Effects {
+    pub(super) fn end_step(&mut self) {
+        if self.after_commit.len() > self.step_ends.last().map_or(0, |[.., actions]| *actions) {
+            self.step_ends.push([self.at_once.len(), self.held.len(), self.after_commit.len()]);
+        }
+    }
+
+    pub(super) fn reply(&mut self, to: ReplyTo, reply: Reply) {
+        self.held.push(Outgoing::Reply(to, reply));
+    }
+
+    pub(super) fn reply_result(&mut self, to: ReplyTo, result: Result<(), Refusal>) {
+        self.reply(to, result.map_or_else(Reply::Refused, |()| Reply::Done));
+    }
+
+    pub(super) fn emit(&mut self, event: Event<'static>) {
+        self.after_commit.push(AfterCommit::Emit(event));
+    }
+
+    pub(super) fn fenced(&mut self, fencing: Fencing) {
+        self.after_commit.push(AfterCommit::Fenced(Box::new(fencing)));
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct CatalogChange {
+    pub(super) created: Vec<(PartitionId, PartitionRow)>,
+    pub(super) deleted: Vec<PartitionId>,
+    pub(super) changed: Vec<TopicId>,
+}
+
+/// An action outside the layered state. It cannot be rolled back, so it runs only after the commit.
+#[derive(Debug)]
+pub(super) enum AfterCommit {
+    /// Starts or joins a seal round.
+    StartEnding {
+        id: TransactionalId,
+        number: u64,
+        request: EndRequest,
+    },
+    Decided {
+        id: TransactionalId,
+        decision: Decision,
+        resolution: Resolution,
+        /// The id's producer right after the decision. A later step of the turn may replace it.
+        next: Producer,
+    },
+    /// Makes a request wait until the id's decision is complete.
+    Wait {
+        id: TransactionalId,
+        waiting: WaitingRequest,
+    },
+    /// Drops a seal round whose transaction is no longer open.
+    Void(TransactionalId),
+    Retired(PartitionId, u64),
+    Catalog(CatalogChange),
+    Reset(ResetSummary),
+    /// Sends a reply after the messages of earlier actions, such as a catalog update.
+    Reply(ReplyTo, Reply),
+    Fenced(Box<Fencing>),
+    Emit(Event<'static>),
+}
+
+impl Coordinator {
+    pub(super) fn apply(
+        &mut self,
+        effects: Effects,
+        now: Now,
+        changes: &mut Option<CatalogChange>,
+        turn: &mut CoordinatorTurn,
+    ) {
+        turn.at_once.reserve(effects.at_once.len() + 2 * effects.step_ends.len());
+        let (mut at_once, mut held) = (effects.at_once.into_iter(), effects.held.into_iter());
+        let (mut actions, mut done) = (effects.after_commit.into_iter(), [0; 3]);
+        for end in effects.step_ends.into_iter().chain([[usize::MAX; 3]]) {
+            turn.at_once.extend(at_once.by_ref().take(end[0] - done[0]));
+            turn.held.extend(held.by_ref().take(end[1] - done[1]));
+            actions.by_ref().take(end[2] - done[2]).for_each(|action| self.act(action, now, changes, turn));
+            done = end;
+        }
+        turn.heartbeats.extend(effects.heartbeats);
+        turn.concerns_groups |= effects.concerns_groups;
+    }
+
+    fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
+        match action {
+            AfterCommit::StartEnding { id, number, request } => self.start_seal_round(&id, number, request, now, turn),
+            AfterCommit::Decided { id, decision, resolution, next } => {
+                self.on_decided(&id, decision, resolution, next, turn)
+            }
+            AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
+            AfterCommit::Void(id) => self.void_seal_round(&id, turn),
+            AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),
+            AfterCommit::Catalog(_) => {
+                let Some(all) = changes.take() else { return };
+                turn.held.extend(self.cancel_markers(&all.deleted));
+                turn.held.push(self.catalog_update(all));
+            }
+            AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
+            AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
+            AfterCommit::Fenced(fencing) => {
+                let previous = self.events.previous_client(&fencing);
+                self.events.emit(&Event::Fenced { fencing: &fencing, previous });
+            }
+            AfterCommit::Emit(event) => self.events.emit(&event),
+        }
+    }
+}
