@@ -49,7 +49,9 @@ fn commits_that_overwrite_rows_and_the_shutdown_need_no_space() {
     store.commit(&offsets(0..PARTS, 0)).unwrap();
     store.close().unwrap();
     let mut store = start(&disk, 2).0;
-    // This makes the log long enough for one of the commits below.
+    // The first commit creates all slots, and the second makes the log long enough for one of the commits below.
+    store.commit(&offsets(0..15, 0)).unwrap();
+    assert!(store.reuse_wal().unwrap());
     store.commit(&offsets(0..20, 0)).unwrap();
     disk.set_capacity(disk.used_bytes());
     for number in 0..24 {
