@@ -67,7 +67,8 @@ pub(super) fn run_to_end<T>(task: Pin<&mut dyn Future<Output = T>>) -> io::Resul
 /// Returns the partitions with these indexes, or all if there are no indexes.
 pub(super) fn select_partitions(topic: &Topic, indexes: &[i32]) -> Result<Vec<PartitionName>, String> {
     if let Some(index) = indexes.iter().find(|index| topic.partitions.iter().all(|one| one.index != **index)) {
-        return Err(format!("topic {:?} has no partition {index}, only {}", topic.name, topic.partitions.len()));
+        let last = topic.partitions.len().saturating_sub(1);
+        return Err(format!("topic {:?} has no partition {index}; its last is {last}", topic.name));
     }
     Ok(topic.parts().filter(|part| indexes.is_empty() || indexes.contains(&part.index)).collect())
 }
@@ -75,9 +76,10 @@ pub(super) fn select_partitions(topic: &Topic, indexes: &[i32]) -> Result<Vec<Pa
 /// Returns `offset` for each partition in `ends`, or an error if one of their logs does not reach it.
 pub(super) fn offset_in_each(offset: i64, starts: &Offsets, ends: &Offsets) -> Result<Offsets, String> {
     let check = |(part, end): (&PartitionName, &i64)| match starts.get(part) {
-        Some(start) if !(*start..=*end).contains(&offset) => {
-            Err(format!("offset {offset} is not in {}-{}, which has {start} to {end}", part.topic, part.index))
-        }
+        Some(start) if !(*start..=*end).contains(&offset) => Err(format!(
+            "offset {offset} is not in {}-{}, which starts at {start} and ends at {end}",
+            part.topic, part.index
+        )),
         Some(_) | None => Ok((part.clone(), offset)),
     };
     ends.iter().map(check).collect()

@@ -94,10 +94,10 @@ fn reading_starts_and_stops_where_it_is_told() {
         ("consume t --from 2999-01-01T00:00:00Z", "", 0, ""),
         ("consume t --from end", "", 0, ""),
         ("consume t --partition 0 --follow --max-records 1", "", 0, "a\n"),
-        ("consume t --from 2", "", 1, "offset 2 is not in t-1, which has 0 to 1"),
+        ("consume t --from 2", "", 1, "offset 2 is not in t-1, which starts at 0 and ends at 1"),
         ("consume t --from soon", "", 2, "an offset, beginning or end"),
-        ("consume t --partition 2", "", 1, "topic \"t\" has no partition 2, only 2"),
-        ("produce t --partition 2", "x\n", 1, "topic \"t\" has no partition 2, only 2"),
+        ("consume t --partition 2", "", 1, "topic \"t\" has no partition 2; its last is 1"),
+        ("produce t --partition 2", "x\n", 1, "topic \"t\" has no partition 2; its last is 1"),
         ("consume nosuch", "", 1, "there is no topic \"nosuch\""),
         ("produce nosuch", "x\n", 1, "there is no topic \"nosuch\""),
     ];
