@@ -29,7 +29,7 @@ const TURNS: &str = "coordinator turns";
 /// What a release build may need with one producer, whose transactions share nothing and so are all alike. Lower a
 /// limit when its count falls.
 const BUDGET: [(&str, f64); 5] =
-    [(INSTRUCTIONS, 200_000.0), (ALLOCATIONS, 135.0), (CLOCK_READS, 42.0), (WRITES, 16.0), (TURNS, 4.2)];
+    [(INSTRUCTIONS, 156_000.0), (ALLOCATIONS, 66.0), (CLOCK_READS, 42.0), (WRITES, 16.0), (TURNS, 4.2)];
 
 type Counts = BTreeMap<&'static str, f64>;
 
@@ -48,7 +48,7 @@ pub(crate) fn check(program: &Path) {
 
 fn measure(program: &Path, producers: i32) -> Counts {
     heading(&format!("counts for each transaction, {producers} producers"));
-    let counts: Counts = profiled(program, producers).into_iter().chain(native(program, producers)).collect();
+    let counts: Counts = profiled(program, producers).into_iter().chain(median_native(program, producers)).collect();
     for (what, count) in &counts {
         assert!(*count > 0.0, "no {what} were found");
         figure(what, &format!("{count:.1}"));
@@ -71,6 +71,17 @@ fn transact<T>(server: &Server, count: i32, begin: impl FnOnce() -> T) -> T {
     let begun = begin();
     run(COUNTED);
     begun
+}
+
+/// A stall of the machine hands work to other threads, which changes these counts for one run.
+fn median_native(program: &Path, producers: i32) -> Counts {
+    let runs = [(); 5].map(|()| native(program, producers));
+    let median = |what: &str| {
+        let mut counts = runs.each_ref().map(|run| run[what]);
+        counts.sort_by(f64::total_cmp);
+        counts[2]
+    };
+    runs[0].keys().map(|what| (*what, median(what))).collect()
 }
 
 fn native(program: &Path, producers: i32) -> Counts {

@@ -5,12 +5,12 @@ use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::traces::TraceFact;
+use crate::engine::GroupId;
 use crate::engine::txn::Addition;
-use crate::engine::{GroupId, TransactionalId};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AddOffsetsToTxnRequest = call.decode()?;
-    let id = TransactionalId::from(request.transactional_id.as_str());
+    let id = call.transactional_id(&request.transactional_id);
     let producer = convert::producer(request.producer_id, request.producer_epoch);
     let group = GroupId::from(request.group_id.as_str());
     call.trace(TraceFact::Transaction(&request.transactional_id));

@@ -2,99 +2,64 @@
 
 mod batched;
 
-use std::sync::Arc;
+use kafka_protocol::messages::AddPartitionsToTxnRequest;
+use smallvec::SmallVec;
 
-use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-use kafka_protocol::messages::add_partitions_to_txn_response::{
-    AddPartitionsToTxnPartitionResult as PartitionResult, AddPartitionsToTxnTopicResult as TopicResult,
-};
-use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
-
-use super::convert;
-use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
 use super::rights::Verdict;
+use super::service::Handled;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
-use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::Addition;
-use crate::engine::{PartitionId, Producer, Refusal, SortedSet, TransactionalId};
+use crate::engine::{PartitionId, Refusal};
+use crate::wire::transactions::AddPartitions;
 
 /// The first version that lists several transactions (T-215).
 pub(super) const BATCHED: i16 = 4;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
-    let request: AddPartitionsToTxnRequest = call.decode()?;
     if call.version >= BATCHED {
-        return call.encode(&batched::respond(ctx, call, request.transactions).await);
+        let request: AddPartitionsToTxnRequest = call.decode()?;
+        return call.encode(&Box::pin(batched::respond(ctx, call, request.transactions)).await);
     }
-    let topics = request.v3_and_below_topics;
-    let id = TransactionalId::from(request.v3_and_below_transactional_id.as_str());
-    let producer = convert::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
-    call.trace(TraceFact::Transaction(id.as_str()));
-    call.trace(TraceFact::Producer(producer));
-    call.trace_partitions(named(&topics));
-    let authorize = call.rights(ctx).topics(Operation::Write);
-    let verdicts = match resolve_all(&ctx.broker.catalog(), named(&topics), authorize) {
-        Err(verdicts) => verdicts,
-        Ok(found) => add(ctx, id, producer, &found, call.client()).await,
-    };
-    let results = results(topics, verdicts, &mut Codes::new(ctx, call));
-    call.encode(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(results))
-}
-
-/// The coordinator answers once, and that answer applies to every partition (T-212).
-async fn add(
-    ctx: &Ctx,
-    id: TransactionalId,
-    producer: Producer,
-    parts: &[PartitionId],
-    client: Option<Arc<TxnClient>>,
-) -> Vec<Option<Refusal>> {
-    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect()), client).await;
-    vec![verdict.err(); parts.len()]
-}
-
-fn results(
-    topics: Vec<AddPartitionsToTxnTopic>,
-    verdicts: Vec<Option<Refusal>>,
-    codes: &mut Codes<'_>,
-) -> Vec<TopicResult> {
-    let mut verdicts = verdicts.into_iter();
-    let results = topics.into_iter().map(|topic| {
-        let result = |(index, verdict)| {
-            PartitionResult::default().with_partition_index(index).with_partition_error_code(codes.of(verdict))
-        };
-        let partitions = topic.partitions.into_iter().zip(verdicts.by_ref()).map(result).collect();
-        TopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
-    });
-    results.collect()
-}
-
-fn named(topics: &[AddPartitionsToTxnTopic]) -> impl Iterator<Item = (&str, i32)> {
-    topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.name.as_str(), *index)))
+    let body = call.body();
+    let request = AddPartitions::read(call.version, &body).map_err(undecodable)?;
+    call.trace(TraceFact::Transaction(request.transactional_id));
+    call.trace(TraceFact::Producer(request.producer));
+    call.trace_partitions(request.partitions());
+    let found = resolve_all(&ctx.broker.catalog(), request.partitions(), call.rights(ctx).topics(Operation::Write));
+    let mut codes = Codes::new(ctx, call);
+    Ok(Handled::of_body(match found.map_err(Vec::into_iter) {
+        Err(mut verdicts) => request.response(call.version, || codes.of(verdicts.next().flatten())),
+        Ok(found) => {
+            let (id, addition) = (call.transactional_id(request.transactional_id), Addition::of_parts(found));
+            // The coordinator answers once, and that answer applies to every partition (T-212).
+            let verdict = ctx.broker.add_to_txn(id, request.producer, addition, call.client()).await;
+            request.response(call.version, || codes.of(verdict.err()))
+        }
+    }))
 }
 
 /// Resolves all partitions, or returns an error for each, because one failure prevents adding any (T-211). Internal
 /// topics are denied whether they exist or not.
 fn resolve_all<'a>(
     catalog: &Catalog,
-    named: impl Iterator<Item = (&'a str, i32)>,
+    named: impl Iterator<Item = (&'a str, i32)> + Clone,
     mut authorize: impl FnMut(&'a str) -> Verdict,
-) -> Result<Vec<PartitionId>, Vec<Option<Refusal>>> {
-    let find = |(topic, index)| {
+) -> Result<SmallVec<[PartitionId; 4]>, Vec<Option<Refusal>>> {
+    let mut find = |(topic, index)| {
         if is_internal(topic) {
             return Err(Refusal::TopicAuthorizationFailed);
         }
         authorize(topic)?;
         catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
     };
-    let found: Vec<Result<PartitionId, Refusal>> = named.map(find).collect();
-    let distinct: SortedSet<Refusal> = found.iter().filter_map(|found| found.err()).collect();
-    if distinct.is_empty() {
-        return Ok(found.into_iter().flatten().collect());
+    let mut found = SmallVec::new();
+    match named.clone().try_for_each(|one| find(one).map(|part| found.push(part))) {
+        Ok(()) => Ok(found),
+        Err(_) => Err(named.map(|one| Some(find(one).err().unwrap_or(Refusal::OperationNotAttempted))).collect()),
     }
-    Err(found.into_iter().map(|found| Some(found.err().unwrap_or(Refusal::OperationNotAttempted))).collect())
 }
 
 #[cfg(test)]

@@ -111,7 +111,7 @@ fn instance(call: &Call, id: Uuid) -> ClientInstance {
     let (software_name, software_version) = call.peer.state.software.get().cloned().unwrap_or_default();
     ClientInstance {
         id: URL_SAFE_NO_PAD.encode(id),
-        client_id: call.client_id.clone().unwrap_or_default(),
+        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
         software_name,
         software_version,
         source_address: call.peer.address.ip().to_canonical().to_string(),

@@ -42,7 +42,7 @@ fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRe
         epoch: request.member_epoch,
         instance: convert::instance(request.instance_id.as_ref()),
         rack: request.rack_id.as_deref().map(str::to_owned),
-        client_id: call.client_id.clone().unwrap_or_default(),
+        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
         client_host: format!("/{}", call.peer.address.ip().to_canonical()),
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNCHANGED),
         names: names.map(|names| names.iter().map(|name| TopicName::from(name.as_str())).collect()),

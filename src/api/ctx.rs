@@ -11,21 +11,19 @@ use parking_lot::Mutex;
 
 use super::lease::Wait;
 use super::rights::RightsCache;
-use super::service::{Handled, Incoming, Peer};
+use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use super::traces::{Trace, TraceFact};
 use crate::config::{Config, ListenerName};
 use crate::engine::coordinator::clients::TxnClient;
-use crate::engine::{Refusal, SortedSet};
+use crate::engine::{Refusal, SortedSet, TransactionalId};
 use crate::runtime::broker::Broker;
 use crate::runtime::log_reads::Reserved;
+use crate::wire::fields::USUAL_RESPONSE_BYTES;
 use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use crate::wire::{Api, codes};
 
 /// The pause between the requests of a consumer for whose wait there is no memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The responses of a usual transaction fit into this, so their buffers need not grow.
-const SHORT_RESPONSE_BYTES: usize = 256;
 
 /// What a handler returns. It ends early with `?` if its request cannot be decoded.
 pub(super) type HandlerResult = Result<Handled, Close>;
@@ -52,7 +50,7 @@ pub struct Ctx {
 pub struct Call {
     pub api: Api,
     pub version: i16,
-    pub client_id: Option<String>,
+    pub client_id: Option<Arc<str>>,
     pub peer: Arc<Peer>,
     /// The request body, which keeps the whole frame alive.
     body: Mutex<Bytes>,
@@ -102,6 +100,14 @@ impl Call {
         let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
         let first = self.peer.state.txn_client.get_or_init(new);
         Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
+    }
+
+    pub(super) fn transactional_id(&self, name: &str) -> TransactionalId {
+        if name.len() > MAX_REMEMBERED_ID_BYTES {
+            return name.into();
+        }
+        let first = self.peer.state.transactional_id.get_or_init(|| name.into());
+        if first.as_str() == name { first.clone() } else { name.into() }
     }
 
     /// Gives back the budgets that other requests queue for, if there is other memory for this one.
@@ -176,9 +182,9 @@ impl Call {
     }
 
     pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
-        let mut body = BytesMut::with_capacity(SHORT_RESPONSE_BYTES);
+        let mut body = BytesMut::with_capacity(USUAL_RESPONSE_BYTES);
         message.encode(&mut body, self.version).map_err(|error| unencodable(&error))?;
-        Ok(Handled::Response(vec![body.freeze()]))
+        Ok(Handled::of_body(body.into()))
     }
 
     /// Returns the error code for a refusal in this API and version, without counting it.

@@ -23,7 +23,7 @@ use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::catalog::CreateTopic;
 use crate::engine::txn::Addition;
-use crate::engine::{Outcome, Producer, SortedSet, TransactionalId};
+use crate::engine::{Outcome, Producer, TransactionalId};
 use crate::server::{Dependencies, Running, start};
 use crate::wire::Api;
 
@@ -86,10 +86,7 @@ impl Bench {
     }
 
     pub(super) async fn send<Q: Encodable, A: Decodable>(&self, api: Api, version: i16, request: &Q) -> A {
-        let Handled::Response(pieces) = self.reply(api, version, request).await else { panic!("no response") };
-        let mut whole = BytesMut::new();
-        pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
-        let mut whole = whole.freeze();
+        let mut whole = self.reply(api, version, request).await.to_body().expect("a response");
         let response = A::decode(&mut whole, version).unwrap();
         assert!(whole.is_empty(), "{api} v{version}: {} bytes too many", whole.len());
         response
@@ -131,7 +128,7 @@ impl Bench {
         let (id, broker) = (TransactionalId::from(id), &self.running.broker);
         let producer = broker.init_producer(Some(id.clone()), 60_000, None, None).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
-        let parts = Addition::Parts(SortedSet::from([part]));
+        let parts = Addition::of_parts([part]);
         broker.add_to_txn(id.clone(), producer, parts, None).await.unwrap();
         (id, producer)
     }

@@ -22,7 +22,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> HandlerRe
     let request = RequestPattern {
         api: call.api.key(),
         transactional_id: transactional_id(call),
-        client_id: call.client_id.clone(),
+        client_id: call.client_id.as_deref().map(str::to_owned),
     };
     let clock = ctx.broker.clock();
     if let Some((number, code)) = faults.error_for(&request, clock.now())
@@ -78,8 +78,7 @@ fn transactional_id(call: &Call) -> Option<String> {
 
 /// Whether the whole request succeeded. Only the response to such a request may be dropped.
 fn succeeded(call: &Call, handled: &Handled) -> bool {
-    let Handled::Response(pieces) = handled else { return false };
-    let mut body = bytes::Bytes::from(pieces.concat());
+    let Some(mut body) = handled.to_body() else { return false };
     if call.api == Api::EndTxn {
         EndTxnResponse::decode(&mut body, call.version).is_ok_and(|response| response.error_code == 0)
     } else if call.api == Api::Produce {

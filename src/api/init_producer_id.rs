@@ -13,7 +13,7 @@ const TWO_PHASES_SINCE: i16 = 6;
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let (request, flags): (InitProducerIdRequest, _) =
         if call.version >= TWO_PHASES_SINCE { call.decode_rewritten()? } else { (call.decode()?, Vec::new()) };
-    let id = request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str()));
+    let id = request.transactional_id.as_ref().map(|id| call.transactional_id(id));
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));
     }

@@ -40,7 +40,7 @@ fn join(call: &Call, request: &JoinGroupRequest, fresh_member: MemberId) -> Join
     JoinRequest {
         member: convert::member(&request.member_id),
         instance: convert::instance(request.group_instance_id.as_ref()),
-        client_id: call.client_id.clone().unwrap_or_default(),
+        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
         client_host: format!("/{}", call.peer.address.ip().to_canonical()),
         session_timeout_ms: request.session_timeout_ms,
         rebalance_timeout_ms,

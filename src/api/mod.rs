@@ -153,6 +153,9 @@ async fn respond(ctx: &Ctx, call: &Call) -> HandlerResult {
         None => dispatch(ctx, call).await?,
         Some(faults) => faults::handle(ctx, call, faults).await?,
     };
+    if matches!(handled, Handled::Short(_)) {
+        return Ok(handled);
+    }
     large_responses::hold(ctx, call, handled, reserved).await
 }
 

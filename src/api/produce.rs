@@ -14,16 +14,15 @@ mod implicit_add;
 mod retry;
 mod validate;
 
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Poll;
 
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::produce_response::{
-    BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
-};
-use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
-use kafka_protocol::protocol::StrBytes;
+use bytes::Bytes;
+use smallvec::SmallVec;
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
 use super::rights::{Rights, Verdict};
 use super::service::Handled;
 use super::throttle;
@@ -37,6 +36,7 @@ use crate::engine::{Offset, PartitionId, Producer, Refusal, SortedSet, Transacti
 use crate::runtime::broker::{AppendRefusal, Batch};
 use crate::runtime::messages::Produced;
 use crate::wire::codes;
+use crate::wire::produce::{PartitionData, PartitionResponse, ProduceRequest, TopicData};
 use given_up::Interest;
 pub(super) use retry::report_all;
 use validate::PartitionRecords;
@@ -48,7 +48,8 @@ const ADMIN_CLIENT: &str = "__admin_client";
 /// Normally that happens on the first poll. While a batch is validated on another thread, or its partition is added to
 /// a transaction, later requests queue behind it.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
-    let request: ProduceRequest = call.decode()?;
+    let body = call.body();
+    let request = read(call, &body)?;
     let throttle_ms = throttle::produce(ctx, call);
     let (interest, presence) = (&Interest::of(ctx, call), &call.peer.state.presence);
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
@@ -59,44 +60,52 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             presence.look();
         }
         if takes_long {
-            validated = presence.look_after(validate_slow(ctx, call, validated)).await;
+            validated = Box::pin(presence.look_after(validate_slow(ctx, call, validated))).await;
         }
         let mut validated = require_one_producer(validated);
         interest.check(&validated)?;
         record_reconnect(ctx, call, &validated);
         if adds {
-            presence.look_after(implicit_add::add(ctx, call, &mut validated)).await;
+            Box::pin(presence.look_after(implicit_add::add(ctx, call, &mut validated))).await;
             interest.check(&validated)?;
         }
-        Ok(validated.into_iter().map(|validated| store(ctx, call, interest, validated)).collect())
+        Ok(validated.into_iter().map(move |validated| store(ctx, call, interest, validated)))
     };
     match ctx.broker.produce_in_order(call.peer.connection, takes_long || adds, prepare).await {
-        Ok(stored) => respond(ctx, call, request, stored, throttle_ms),
+        Ok(stored) => respond(ctx, call, &request, stored, throttle_ms),
         Err(given_up) => Ok(given_up),
     }
 }
 
-/// Estimates the size of the response, with an error message for each partition.
-pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
-    let topics = call.decode::<ProduceRequest>()?.topic_data;
-    Ok(topics.iter().map(|topic| topic.partition_data.len().saturating_mul(128).saturating_add(topic.name.len())).sum())
+pub(super) fn read<'a>(call: &Call, body: &'a Bytes) -> Result<ProduceRequest<'a>, Close> {
+    ProduceRequest::read(call.version, body).map_err(undecodable)
 }
 
-async fn store(
-    ctx: &Ctx,
-    call: &Call,
-    interest: &Interest<'_>,
+/// Estimates the size of the response, with an error message for each partition.
+pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
+    let body = call.body();
+    let topics = read(call, &body)?.topics;
+    Ok(topics.iter().map(|topic| topic.partitions.len().saturating_mul(128).saturating_add(topic.name.len())).sum())
+}
+
+fn store<'a>(
+    ctx: &'a Ctx,
+    call: &'a Call,
+    interest: &'a Interest<'a>,
     validated: Validated,
-) -> Result<Produced, ProduceError> {
-    match validated {
+) -> impl Future<Output = Result<Produced, ProduceError>> + Unpin + 'a {
+    let mut storing = match validated {
         Validated::Accepted(part, batch) => {
             let producer_id = batch.header.producer_id;
-            let produced = ctx.broker.produce(part, batch, || interest.remains(producer_id)).await;
-            produced.map_err(|refused| for_version(refused, call.version).into())
+            Ok(ctx.broker.produce(part, batch, move || interest.remains(producer_id)))
         }
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
-    }
+    };
+    poll_fn(move |context| match &mut storing {
+        Ok(produced) => Pin::new(produced).poll(context).map_err(|refused| for_version(refused, call.version).into()),
+        Err(refused) => Poll::Ready(Err(refused.clone())),
+    })
 }
 
 /// From version 11 on, a batch for a partition that was not added gets TRANSACTION_ABORTABLE (T-373). That refusal comes
@@ -113,8 +122,9 @@ fn for_version(refused: AppendRefusal, version: i16) -> AppendRefusal {
 /// Refuses a request longer than `net.max_request_bytes`, whose records were discarded. A batch that would fit in a
 /// request of its own gets a retriable error.
 pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> HandlerResult {
-    let request: ProduceRequest = call.decode()?;
-    let refused = |partition: &PartitionProduceData| {
+    let body = call.body();
+    let request = read(call, &body)?;
+    let refused = |partition: &PartitionData<'_>| {
         let (refusal, what) = match &partition.records {
             Some(_) => (Refusal::MessageTooLarge, "the batch is"),
             None => (Refusal::KafkaStorageError, "the whole request is"),
@@ -125,24 +135,24 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> HandlerResult {
     // The batches are gone, so a request that names a transactional id counts as transactional.
     let of_id = request.transactional_id.as_ref().map_or(Ok(()), |id| rights.transactional_id(Operation::Write, id));
     let catalog = ctx.broker.catalog();
-    let stored = request.topic_data.iter().flat_map(|topic| {
+    let stored = request.topics.iter().flat_map(|topic| {
         let allowed = of_id.and_then(|()| named(call, topic).authorize(&catalog, rights, Operation::Write));
         topic
-            .partition_data
+            .partitions
             .iter()
             .map(move |partition| allowed.map_err(ProduceError::from).and_then(|()| refused(partition)))
     });
     let stored = stored.collect();
-    respond(ctx, call, request, stored, 0)
+    respond(ctx, call, &request, stored, 0)
 }
 
-pub(super) fn named<'a>(call: &Call, topic: &'a TopicProduceData) -> Named<'a> {
-    Named::of(call, &topic.name, topic.topic_id)
+pub(super) fn named<'a>(call: &Call, topic: &TopicData<'a>) -> Named<'a> {
+    Named::of(call, topic.name, topic.id)
 }
 
 /// Transactional batches need Write on the transactional id that the request names (T-301, T-910).
-pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest) -> Verdict {
-    let has_transactional = || request.topic_data.iter().flat_map(|topic| &topic.partition_data).any(is_transactional);
+pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest<'_>) -> Verdict {
+    let has_transactional = || request.partitions().any(is_transactional);
     match &request.transactional_id {
         None if has_transactional() => Err(Refusal::TransactionalIdAuthorizationFailed),
         Some(id) if !rights.are_unrestricted() && has_transactional() => rights.transactional_id(Operation::Write, id),
@@ -165,6 +175,7 @@ impl Validated {
 }
 
 /// The error fields of one partition in the response (T-318).
+#[derive(Clone)]
 struct ProduceError {
     refusal: Refusal,
     log_start: Offset,
@@ -196,49 +207,49 @@ struct Validator<'a> {
 }
 
 impl<'a> Validator<'a> {
-    fn of(ctx: &'a Ctx, call: &'a Call, request: &ProduceRequest) -> Self {
+    fn of(ctx: &'a Ctx, call: &'a Call, request: &ProduceRequest<'_>) -> Self {
         Self {
             ctx,
             call,
             catalog: ctx.broker.catalog(),
-            id: request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str())),
+            id: request.transactional_id.map(|id| call.transactional_id(id)),
             acks: request.acks,
             now_wall_ms: ctx.broker.clock().wall_ms(),
         }
     }
 
     /// Validates all partitions in request order.
-    fn validate_all(&self, request: &ProduceRequest) -> Vec<Validated> {
-        let partitions = || request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    fn validate_all(&self, request: &ProduceRequest<'_>) -> Vec<Validated> {
         let rights = self.call.rights(self.ctx);
         let admitted = authorize(rights, request);
         if let (Some(id), Ok(())) = (&self.id, admitted) {
             self.call.trace(TraceFact::Transaction(id.as_str()));
         }
-        self.call.trace_partitions(request.topic_data.iter().flat_map(|topic| {
+        self.call.trace_partitions(request.topics.iter().flat_map(|topic| {
             let name = named(self.call, topic).name(&self.catalog);
-            topic.partition_data.iter().map(move |partition| (name, partition.index))
+            topic.partitions.iter().map(move |partition| (name, partition.index))
         }));
         if let Err(refusal) = admitted {
-            return partitions().map(|_| Validated::Refused(refusal.into())).collect();
+            return request.partitions().map(|_| Validated::Refused(refusal.into())).collect();
         }
         let repeated = self.repeated(request, rights);
         // All batches of the request share this decompression limit.
         let seat = &self.call.peer.state.seat;
         let whole_budget = if seat.is_in_round() { CodecBudget::BRIEF } else { CodecBudget::INLINE };
         let mut inline_budget = whole_budget;
-        let mut validated = Vec::with_capacity(partitions().count());
-        for data in &request.topic_data {
+        let mut validated = Vec::with_capacity(request.partitions().count());
+        for data in &request.topics {
             let topic = match self.find(data, rights) {
                 Ok(topic) => topic,
                 Err(refusal) => {
-                    validated.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
+                    validated.extend(data.partitions.iter().map(|_| Validated::Refused(refusal.into())));
                     continue;
                 }
             };
             let settings = self.ctx.broker.settings_of(topic);
-            for partition in &data.partition_data {
-                let one = self.check_partition(topic, &settings, partition, &repeated);
+            for partition in &data.partitions {
+                let one =
+                    self.check_partition(topic, &settings, partition.index, request.records(partition), &repeated);
                 validated.push(one.map_or_else(Validated::Refused, |input| {
                     match input.validate_inline(&mut inline_budget) {
                         Some(verdict) => finish_validation(self.ctx, self.call, &input, verdict),
@@ -255,33 +266,33 @@ impl<'a> Validator<'a> {
     }
 
     /// Finds a topic that the client may write. An internal topic is invalid whether it exists or not (T-309).
-    fn find(&self, data: &TopicProduceData, rights: Rights<'_>) -> Result<&Arc<Topic>, Refusal> {
+    fn find(&self, data: &TopicData<'_>, rights: Rights<'_>) -> Result<&Arc<Topic>, Refusal> {
         match named(self.call, data).find(&self.catalog, rights, Operation::Write) {
-            Err(Refusal::UnknownTopicOrPartition) if is_internal(&data.name) => Err(Refusal::InvalidTopic),
+            Err(Refusal::UnknownTopicOrPartition) if is_internal(data.name) => Err(Refusal::InvalidTopic),
             found => found,
         }
     }
 
     /// Finds partitions that are listed more than once. All their batches are refused, as no order is defined (T-317).
-    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> SortedSet<PartitionId> {
-        let mut seen = SortedSet::new();
-        let mut repeated = SortedSet::new();
-        for data in &request.topic_data {
+    fn repeated(&self, request: &ProduceRequest<'_>, rights: Rights<'_>) -> SortedSet<PartitionId> {
+        let mut all = SmallVec::<[PartitionId; 8]>::new();
+        for data in &request.topics {
             let Ok(topic) = self.find(data, rights) else { continue };
-            let parts = data.partition_data.iter().filter_map(|partition| topic.part(partition.index));
-            repeated.extend(parts.filter(|part| !seen.insert(*part)));
+            data.partitions.iter().filter_map(|partition| topic.part(partition.index)).for_each(|part| all.push(part));
         }
-        repeated
+        all.sort_unstable();
+        all.chunk_by(PartitionId::eq).filter_map(|same| same.get(1).copied()).collect()
     }
 
     fn check_partition(
         &self,
         topic: &Topic,
         settings: &LogSettings,
-        partition: &PartitionProduceData,
+        index: i32,
+        records: Option<Bytes>,
         repeated: &SortedSet<PartitionId>,
     ) -> Result<PartitionRecords, ProduceError> {
-        let part = topic.part(partition.index).ok_or(Refusal::UnknownTopicOrPartition)?;
+        let part = topic.part(index).ok_or(Refusal::UnknownTopicOrPartition)?;
         if repeated.contains(&part) {
             return Err(Refusal::InvalidRequest.into());
         }
@@ -293,7 +304,7 @@ impl<'a> Validator<'a> {
         }
         Ok(PartitionRecords {
             part,
-            records: partition.records.clone(),
+            records,
             rules: rules(settings, self.call.version, self.now_wall_ms),
             compression: settings.compression,
             id: self.id.clone(),
@@ -351,8 +362,8 @@ fn finish_validation(ctx: &Ctx, call: &Call, input: &PartitionRecords, verdict: 
 }
 
 /// Whether the first batch has the transactional flag (T-301).
-fn is_transactional(partition: &PartitionProduceData) -> bool {
-    validate::header(partition.records.as_ref()).is_some_and(|header| header.is_transactional())
+fn is_transactional(partition: &PartitionData<'_>) -> bool {
+    validate::header(partition.records).is_some_and(|header| header.is_transactional())
 }
 
 /// Refuses all batches if the request has more than one transactional producer (T-306).
@@ -400,7 +411,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
 fn respond(
     ctx: &Ctx,
     call: &Call,
-    request: ProduceRequest,
+    request: &ProduceRequest<'_>,
     stored: Vec<Result<Produced, ProduceError>>,
     throttle_ms: i32,
 ) -> HandlerResult {
@@ -415,37 +426,21 @@ fn respond(
         let close = |refusal| Err(Close(format!("a Produce with acks=0 was refused: {refusal}")));
         return first.map_or(Ok(Handled::Nothing), close);
     }
-    let mut stored = stored.into_iter();
-    let topics = request.topic_data.into_iter().map(|topic| {
-        let indexes = topic.partition_data.iter().map(|partition| partition.index);
-        let partitions = indexes.zip(&mut stored).map(|(index, stored)| partition(index, stored, &mut codes));
-        let response = TopicProduceResponse::default().with_partition_responses(partitions.collect());
-        response.with_name(topic.name).with_topic_id(topic.topic_id)
-    });
-    call.encode(&ProduceResponse::default().with_responses(topics.collect()).with_throttle_time_ms(throttle_ms))
+    let results = stored.into_iter().map(|stored| partition(stored, &mut codes));
+    Ok(Handled::of_body(request.response(call.version, results, throttle_ms)))
 }
 
-fn partition(index: i32, stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionProduceResponse {
-    let response = PartitionProduceResponse::default().with_index(index);
+fn partition(stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionResponse {
     match stored {
-        Ok(produced) => response
-            .with_error_code(codes::NONE)
-            .with_base_offset(produced.base_offset)
-            .with_log_append_time_ms(produced.append_time_ms)
-            .with_log_start_offset(produced.log_start),
-        Err(refused) => response
-            .with_error_code(codes.of(Some(refused.refusal)))
-            .with_base_offset(-1)
-            .with_log_append_time_ms(-1)
-            .with_log_start_offset(refused.log_start)
-            .with_error_message(refused.message.map(StrBytes::from_string))
-            .with_record_errors(refused.bad_records.into_iter().map(bad_record).collect()),
+        Ok(Produced { base_offset, append_time_ms, log_start }) => {
+            let (code, bad_records) = (codes::NONE, Vec::new());
+            PartitionResponse { code, base_offset, append_time_ms, log_start, bad_records, message: None }
+        }
+        Err(ProduceError { refusal, log_start, message, bad_records }) => {
+            let code = codes.of(Some(refusal));
+            PartitionResponse { code, base_offset: -1, append_time_ms: -1, log_start, bad_records, message }
+        }
     }
-}
-
-fn bad_record((index, message): (i32, Option<String>)) -> BatchIndexAndErrorMessage {
-    let message = message.map(StrBytes::from_string);
-    BatchIndexAndErrorMessage::default().with_batch_index(index).with_batch_index_error_message(message)
 }
 
 #[cfg(test)]

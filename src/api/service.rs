@@ -4,6 +4,7 @@ use super::lease::Lease;
 use super::presence::Presence;
 use super::throttle::Mute;
 use crate::config::ListenerName;
+use crate::engine::TransactionalId;
 use crate::engine::access::Principal;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::log_reads::Transfer;
@@ -26,7 +27,7 @@ pub struct Incoming {
     pub version: i16,
     pub correlation_id: i32,
     /// The client chooses this freely, so it is never a metric label and is escaped in logs (C-119).
-    pub client_id: Option<String>,
+    pub client_id: Option<Arc<str>>,
     /// Every slice of the body keeps the whole frame alive and counted against the request budget. Data that outlives
     /// the request must be copied.
     pub body: Bytes,
@@ -45,6 +46,9 @@ pub struct Peer {
     pub state: Arc<ConnectionState>,
 }
 
+/// A connection remembers a client id or transactional id of up to this length.
+pub const MAX_REMEMBERED_ID_BYTES: usize = 256;
+
 /// What the requests of one connection leave behind for later ones.
 #[derive(Debug, Default)]
 pub struct ConnectionState {
@@ -57,6 +61,8 @@ pub struct ConnectionState {
     pub software: OnceLock<(String, String)>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.
     pub txn_client: OnceLock<Arc<TxnClient>>,
+    /// The first transactional id that it named, which later requests share.
+    pub transactional_id: OnceLock<TransactionalId>,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
 }
@@ -73,6 +79,8 @@ impl Peer {
 pub enum Handled {
     /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
     Response(Vec<Bytes>),
+    /// A body so short that it is cheaper to copy it behind its header.
+    Short(Vec<u8>),
     /// A Fetch response with some records still in their segment files.
     WithFiles(Vec<Piece>),
     /// No response is sent, because the request is a Produce with acks=0 (V-135), or its client has left (V-134).
@@ -80,6 +88,24 @@ pub enum Handled {
     /// Closes the connection after the earlier responses are written, and logs the reason. Examples are a body that
     /// does not decode (V-104) and an error with acks=0 (T-312).
     Close(Cow<'static, str>),
+}
+
+/// See [`Handled::Short`].
+pub const SHORT_RESPONSE_BYTES: usize = 512;
+
+impl Handled {
+    pub fn of_body(body: Vec<u8>) -> Self {
+        if body.len() <= SHORT_RESPONSE_BYTES { Self::Short(body) } else { Self::Response(vec![body.into()]) }
+    }
+
+    /// Copies the body of a response that is wholly in memory.
+    pub fn to_body(&self) -> Option<Bytes> {
+        match self {
+            Self::Response(pieces) => Some(pieces.concat().into()),
+            Self::Short(body) => Some(Bytes::copy_from_slice(body)),
+            Self::WithFiles(_) | Self::Nothing | Self::Close(_) => None,
+        }
+    }
 }
 
 impl From<Vec<Piece>> for Handled {

@@ -25,7 +25,7 @@ pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
         member: convert::member(&request.member_id),
         epoch: request.member_epoch,
         rack: request.rack_id.as_deref().map(str::to_owned),
-        client_id: call.client_id.clone().unwrap_or_default(),
+        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
         client_host: format!("/{}", call.peer.address.ip().to_canonical()),
         names: names.map(|names| Arc::new(names.iter().map(|name| TopicName::from(name.as_str())).collect())),
     };

@@ -13,7 +13,7 @@ use super::service::Handled;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
 use crate::engine::txn::ConsumerOffset;
-use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal};
 use crate::runtime::messages::StageOffsets;
 use crate::wire::guard::earlier::name_to_id;
 use crate::wire::staged_offsets::write_staged_offsets;
@@ -73,7 +73,7 @@ fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitE
 /// Versions 0 to 2 carry no member id or generation, so the group cannot fence them (T-244).
 fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, call: &Call) -> StageOffsets {
     StageOffsets {
-        id: TransactionalId::from(request.transactional_id.as_str()),
+        id: call.transactional_id(&request.transactional_id),
         producer: convert::producer(request.producer_id, request.producer_epoch),
         group: GroupId::from(request.group_id.as_str()),
         claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),

@@ -88,10 +88,11 @@ impl Clock {
 
     /// Returns the latest monotonic time that was read, without reading the clock. During a turn, that is no earlier than
     /// the turn's own time.
-    pub fn latest(&self) -> Duration {
+    #[inline]
+    pub fn latest_us(&self) -> i64 {
         match &self.0 {
-            ClockSource::System(system) => Duration::from_micros(system.latest_us.load(Ordering::Relaxed)),
-            ClockSource::Manual(_) => self.exact(),
+            ClockSource::System(system) => system.latest_us.load(Ordering::Relaxed).cast_signed(),
+            ClockSource::Manual(_) => self.mono_ms().saturating_mul(1_000),
         }
     }
 

@@ -50,15 +50,17 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         }
     }
 
-    /// Copies the row only on its first change in a turn.
-    pub fn get_mut(&mut self, key: K) -> Option<&mut V> {
-        match self.uncommitted.entry(key) {
-            Entry::Occupied(entry) => entry.as_mut(),
-            Entry::Vacant(entry) => {
-                let row = self.base.get(entry.key())?.clone();
-                entry.insert(Some(row)).as_mut()
-            }
+    /// Returns the row for a change that is never stored, and that `discard` therefore need not undo.
+    pub fn get_mut_unstored(&mut self, key: &K) -> Option<&mut V> {
+        match if self.uncommitted.is_empty() { None } else { self.uncommitted.get_mut(key) } {
+            Some(row) => row.as_mut(),
+            None => self.base.get_mut(key),
         }
+    }
+
+    /// Returns the row as of the last commit.
+    pub fn committed(&self, key: &K) -> Option<&V> {
+        self.base.get(key)
     }
 
     pub fn put(&mut self, key: K, row: V) {
@@ -117,6 +119,10 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         self.base.is_empty()
     }
 
+    pub fn has_changes(&self) -> bool {
+        !self.uncommitted.is_empty()
+    }
+
     /// Merges the upper layer into the base.
     #[inline]
     pub fn commit(&mut self) {
@@ -126,7 +132,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     /// Like [`commit`](Self::commit), and passes each changed row's key, old value and new value to `changed`.
     #[inline]
     pub fn commit_with(&mut self, changed: &mut OnChange<'_, K, V>) {
-        if !self.uncommitted.is_empty() {
+        if self.has_changes() {
             self.merge(changed);
         }
     }
@@ -140,17 +146,16 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     fn merge(&mut self, changed: &mut OnChange<'_, K, V>) {
-        for (key, row) in self.uncommitted.drain() {
+        self.uncommitted.drain(|key, row| {
             let Some(row) = row else {
                 let before = self.base.remove(&key);
-                changed(key, before, None);
-                continue;
+                return changed(key, before, None);
             };
             match self.base.entry(key.clone()) {
                 Entry::Occupied(stored) => changed(key, Some(std::mem::replace(stored, row)), Some(stored)),
                 Entry::Vacant(entry) => changed(key, None, Some(entry.insert(row))),
             }
-        }
+        });
     }
 
     pub fn discard(&mut self) {

@@ -39,9 +39,10 @@ pub(super) struct BudgetPermit(Option<OwnedSemaphorePermit>);
 
 /// What a request holds until its response is built.
 pub(super) enum RequestMemory {
-    /// The frame's permit is bound to its bytes.
     Decoded {
         _permit: BudgetPermit,
+        /// `None` if the frame's permit is bound to its bytes.
+        _frame: Option<BudgetPermit>,
     },
     Leased(Arc<Lease>),
 }

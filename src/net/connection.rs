@@ -9,10 +9,8 @@ use super::session::SaslSession;
 use crate::api::service::Peer;
 use parking_lot::Mutex;
 use std::future::poll_fn;
-use std::ops::ControlFlow::{Break, Continue};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -21,28 +19,24 @@ use tokio::time::Instant;
 
 /// The time at which a connection last read or wrote.
 #[derive(Debug)]
-pub(super) struct Activity {
-    opened: Instant,
-    last_ms: AtomicU64,
-}
+pub(super) struct Activity(Mutex<Instant>);
 
 impl Activity {
     fn new() -> Self {
-        Self { opened: Instant::now(), last_ms: AtomicU64::new(0) }
+        Self(Mutex::new(Instant::now()))
     }
 
     /// Returns the time, so that the caller need not read the clock again.
     pub(super) fn touch(&self) -> Instant {
         let now = Instant::now();
-        let since = u64::try_from(now.duration_since(self.opened).as_millis()).unwrap_or(u64::MAX);
-        self.last_ms.store(since, Ordering::Relaxed);
+        *self.0.lock() = now;
         now
     }
 
     /// Resolves when the connection has been idle for `limit`.
     async fn idle(&self, limit: Duration) {
         loop {
-            let until = self.opened + Duration::from_millis(self.last_ms.load(Ordering::Relaxed)) + limit;
+            let until = *self.0.lock() + limit;
             if Instant::now() >= until {
                 return;
             }
@@ -50,6 +44,9 @@ impl Activity {
         }
     }
 }
+
+/// The position of the reading half among the futures of a connection.
+const READING: usize = 1;
 
 /// Serves a connection until it closes.
 pub(super) async fn run<R, W>(
@@ -75,16 +72,12 @@ where
     tokio::pin!(reading, writing);
     let idle = async {
         activity.idle(net.limits.idle_timeout()).await;
-        Break(CloseReason::Idle(net.limits.idle_timeout()))
+        CloseReason::Idle(net.limits.idle_timeout())
     };
-    let ended = {
-        let (written, read) = (async { Break((&mut writing).await) }, async { Continue((&mut reading).await) });
-        first_of([pin!(written), pin!(read), pin!(idle)]).await
-    };
-    let reason = match ended {
-        Break(reason) => return reason,
-        Continue(reason) => reason,
-    };
+    let (ended, reason) = first_of([writing.as_mut(), reading, pin!(idle)]).await;
+    if ended != READING {
+        return reason;
+    }
     let grace = match reason {
         CloseReason::ClientClosed => net.limits.linger,
         // Requests read while the session was valid get their responses, and so does a failed re-authentication.
@@ -134,12 +127,12 @@ impl Wake for PartWaker {
     }
 }
 
-/// Returns the output of the first future to complete. It polls only those that were woken, in order, and does so again at
+/// Returns the position and output of the first future to complete. It polls only those that were woken, in order, and does so again at
 /// once if they have woken each other.
 ///
 /// The two halves of a connection wake each other twice for every request. Each time would otherwise take another round,
 /// or make Tokio wake a second worker thread.
-async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> T {
+async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> (usize, T) {
     let woken = Arc::new(Mutex::new(Woken { parts: u8::MAX, task: None }));
     let wakers = [1, 2, 4].map(|bit| (bit, Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit)))));
     poll_fn(|task| {
@@ -152,9 +145,11 @@ async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) 
             if due == 0 {
                 return Poll::Pending;
             }
-            for (part, (_, waker)) in parts.iter_mut().zip(&wakers).filter(|(_, (bit, _))| due & bit != 0) {
-                if let ready @ Poll::Ready(_) = part.as_mut().poll(&mut Context::from_waker(waker)) {
-                    return ready;
+            for (at, (part, (bit, waker))) in parts.iter_mut().zip(&wakers).enumerate() {
+                if due & bit != 0
+                    && let Poll::Ready(output) = part.as_mut().poll(&mut Context::from_waker(waker))
+                {
+                    return Poll::Ready((at, output));
                 }
             }
         }
@@ -167,6 +162,7 @@ async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::atomic::{AtomicU64, Ordering};
 
     #[test]
     fn only_the_part_that_woke_itself_is_polled_again_up_to_the_limit() {

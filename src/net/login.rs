@@ -66,7 +66,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let FrameKind::Request(_, version) = kind else {
             return self.respond(api, 0, requests::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
         };
-        let (request, _) = requests::parse_request(api, version, frame, self.net)?;
+        let (request, _) = requests::parse_request(api, version, frame, None, self.net)?;
         let (correlation_id, since) = (request.correlation_id, Instant::now());
         self.net.observer.started(api, length);
         let (body, denial) = if api == Api::ApiVersions {
@@ -84,6 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     fn versions(&mut self, handled: Handled) -> Result<Bytes, CloseReason> {
         let body = match handled {
             Handled::Response(pieces) => pieces.concat(),
+            Handled::Short(body) => body,
             Handled::WithFiles(_) | Handled::Nothing => {
                 return Err(CloseReason::Refused("ApiVersions got no response".into()));
             }
@@ -131,7 +132,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     }
 
     async fn respond(&mut self, api: Api, version: i16, correlation_id: i32, body: &[u8]) -> Result<(), CloseReason> {
-        let mut head = bytes::BytesMut::new();
+        let mut head = Vec::new();
         header::put_response(&mut head, api, version, correlation_id, body.len())
             .ok_or(CloseReason::ResponseTooLong(api))?;
         self.send(&head, body).await

@@ -55,6 +55,7 @@ impl Pipeline {
         self.state.lock().taken == 0
     }
 
+    #[inline]
     pub(super) fn has_room_for(&self, api: Api) -> bool {
         self.state.lock().taken + self.places_of(api) <= self.places
     }
@@ -80,6 +81,7 @@ impl Pipeline {
     }
 
     /// There must be room for the request.
+    #[inline(always)]
     pub(super) fn push(&self, request: ReadyRequest) {
         let mut state = self.state.lock();
         state.taken += self.places_of(request.action.api());
@@ -102,6 +104,7 @@ impl Pipeline {
     }
 
     /// Returns `None` after the last request.
+    #[inline(always)]
     pub(super) fn poll_next(&self, context: &Context<'_>) -> Poll<Option<ReadyRequest>> {
         let mut state = self.state.lock();
         if state.ready.is_empty() && !state.is_closed {

@@ -8,7 +8,7 @@ use super::pipeline::Pipeline;
 use super::session::SaslSession;
 use crate::api::lease::is_leased;
 use crate::api::presence::Presence;
-use crate::api::service::{Incoming, Peer};
+use crate::api::service::{Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use crate::runtime::futures::{noting_wait, unless, when_woken, within};
 use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
@@ -17,6 +17,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
 use std::mem::take;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::watch;
@@ -31,6 +32,9 @@ const PREFIX_BYTES: usize = LENGTH_BYTES + 4;
 
 /// The longest request that is handled in a round.
 const LIGHT_FRAME_BYTES: usize = 64 << 10;
+
+/// A light request of up to this length is copied into a buffer that its connection uses again, unless it has records.
+const TINY_FRAME_BYTES: usize = 512;
 
 /// A request that may start now.
 pub(super) struct ReadyRequest {
@@ -148,9 +152,13 @@ async fn next_frame<R: AsyncRead + Unpin>(
             peer.state.presence.set_aborts_before(net.service.abort_count());
         }
     }
-    reader.fill_to(LENGTH_BYTES).await?;
+    while reader.ahead.len() < LENGTH_BYTES {
+        reader.fill().await?;
+    }
     let length = frame::length(reader.peek(0)?, &net.limits.frame)?;
-    reader.fill_to(PREFIX_BYTES).await?;
+    while reader.ahead.len() < PREFIX_BYTES {
+        reader.fill().await?;
+    }
     let kind = frame::classify(reader.peek(LENGTH_BYTES)?, length, &net.limits.frame)?;
     if !pipeline.has_room_for(kind.api()) {
         reader.while_connected(pipeline.room_for(kind.api()), None).await?;
@@ -179,17 +187,11 @@ async fn read_request<R: AsyncRead + Unpin>(
         }
     };
     net.observer.queued(queued);
-    let time = net.limits.frame_time(length);
-    let max_bytes = net.limits.frame.max_bytes;
-    let reading = async {
-        match kind {
-            FrameKind::LongProduce(version) => reader.skimmed(length, Skim::new(version, max_bytes)).await,
-            FrameKind::Request(..) | FrameKind::UnknownApiVersions => reader.frame(length).await,
-        }
+    let (frame, unbound) = match reader.tiny_frame(kind.api(), length) {
+        Some(frame) => (frame, Some(memory)),
+        None if is_leased(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
+        None => (memory.bind(reader.frame_in_time(kind, length, net).await?), None),
     };
-    let bytes = within(|| Instant::now() + time, reading).await.ok_or(CloseReason::SlowFrame(time))??;
-    let (frame, unbound) =
-        if is_leased(kind.api()) { (bytes.freeze(), Some(memory)) } else { (memory.bind(bytes), None) };
     let (api, version) = match kind {
         FrameKind::Request(api, version) => (api, version),
         FrameKind::LongProduce(version) => (Api::Produce, version),
@@ -198,15 +200,18 @@ async fn read_request<R: AsyncRead + Unpin>(
             return Ok(FrameAction::Respond { api: Api::ApiVersions, version: 0, correlation_id, body });
         }
     };
-    let (request, size) = parse_request(api, version, frame, net)?;
+    let (request, size) = parse_request(api, version, frame, reader.client_id.as_ref(), net)?;
+    if reader.client_id.is_none() {
+        reader.client_id = request.client_id.clone().filter(|id| id.len() <= MAX_REMEMBERED_ID_BYTES);
+    }
     let pool = net.budget.for_decoding(size.work_bytes);
     let decoded = match pool.try_take(size.work_bytes) {
         Some(decoded) => decoded,
         None => reader.while_connected(pool.take(size.work_bytes), Some(&request)).await?,
     };
     let memory = match unbound {
-        Some(frame) => net.budget.lease([frame, decoded], length, size.decoded_bytes),
-        None => RequestMemory::Decoded { _permit: decoded },
+        Some(frame) if is_leased(api) => net.budget.lease([frame, decoded], length, size.decoded_bytes),
+        frame => RequestMemory::Decoded { _permit: decoded, _frame: frame },
     };
     Ok(FrameAction::Dispatch { request, memory, is_long })
 }
@@ -216,10 +221,11 @@ pub(super) fn parse_request(
     api: Api,
     version: i16,
     mut body: Bytes,
+    usual_client_id: Option<&Arc<str>>,
     net: &Network,
 ) -> Result<(Incoming, guard::BodySize), CloseReason> {
     let malformed = |client: Option<&str>, why| CloseReason::Malformed { api, version, client: shorten(client), why };
-    let head = header::take_request(api, version, &mut body).map_err(|why| malformed(None, why))?;
+    let head = header::take_request(api, version, &mut body, usual_client_id).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
     // A consumer cannot split its requests, so any request may be as large as one that names all that exists.
     let exceeds_catalog = || passed.work_bytes > guard::work_bytes_of(net.service.catalog_entries());
@@ -247,6 +253,10 @@ fn shorten(client: Option<&str>) -> String {
 pub(super) struct FrameReader<'a, R> {
     stream: R,
     ahead: BytesMut,
+    /// See [`TINY_FRAME_BYTES`].
+    tiny: BytesMut,
+    /// The first client id, which later requests share.
+    client_id: Option<Arc<str>>,
     activity: &'a Activity,
     presence: &'a Presence,
     /// Whether the frame that is being read has waited.
@@ -257,7 +267,8 @@ pub(super) struct FrameReader<'a, R> {
 
 impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a Presence) -> Self {
-        Self { stream, ahead: BytesMut::new(), activity, presence, has_waited: false, read_at: Instant::now() }
+        let (ahead, tiny) = Default::default();
+        Self { stream, ahead, tiny, client_id: None, activity, presence, has_waited: false, read_at: Instant::now() }
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.
@@ -273,15 +284,12 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         }
     }
 
-    async fn fill_to(&mut self, length: usize) -> Result<(), CloseReason> {
-        while self.ahead.len() < length {
-            self.fill().await?;
-        }
-        Ok(())
-    }
-
+    #[inline]
     fn peek(&self, at: usize) -> Result<[u8; 4], CloseReason> {
-        self.ahead.get(at..).and_then(|bytes| bytes.first_chunk()).copied().ok_or(CloseReason::ClientClosed)
+        let Some(bytes) = self.ahead.get(at..).and_then(|bytes| bytes.first_chunk()) else {
+            return Err(CloseReason::ClientClosed);
+        };
+        Ok(*bytes)
     }
 
     /// Awaits `wait`, but fails if the client disconnects first (V-134). `read` is the waiting request, if it has left
@@ -332,6 +340,39 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         std::future::pending().await
     }
 
+    /// Takes a tiny frame if all of it has arrived.
+    fn tiny_frame(&mut self, api: Api, length: usize) -> Option<Bytes> {
+        if length > TINY_FRAME_BYTES || api == Api::Produce || !is_light(api, length) {
+            return None;
+        }
+        self.tiny.extend_from_slice(self.ahead.get(LENGTH_BYTES..LENGTH_BYTES + length)?);
+        self.consume(LENGTH_BYTES + length);
+        Some(self.tiny.split().freeze())
+    }
+
+    /// An empty buffer is reset, so that the next read finds all of its room.
+    fn consume(&mut self, bytes: usize) {
+        if bytes < self.ahead.len() { self.ahead.advance(bytes) } else { self.ahead.clear() }
+    }
+
+    /// Moves the bytes from `start` on into `frame`, until that has `length`.
+    fn move_into(&mut self, frame: &mut BytesMut, start: usize, length: usize) {
+        let end = self.ahead.len().min(start + length - frame.len());
+        frame.extend_from_slice(self.ahead.get(start..end).unwrap_or_default());
+        self.consume(end);
+    }
+
+    async fn frame_in_time(&mut self, kind: FrameKind, length: usize, net: &Network) -> Result<BytesMut, CloseReason> {
+        let deadline = || Instant::now() + net.limits.frame_time(length);
+        let frame = match kind {
+            FrameKind::LongProduce(version) => {
+                within(deadline, self.skimmed(length, Skim::new(version, net.limits.frame.max_bytes))).await
+            }
+            FrameKind::Request(..) | FrameKind::UnknownApiVersions => within(deadline, self.frame(length)).await,
+        };
+        frame.unwrap_or_else(|| Err(CloseReason::SlowFrame(net.limits.frame_time(length))))
+    }
+
     /// Reads an oversized Produce frame, and discards its length prefix and its records as they arrive.
     async fn skimmed(&mut self, length: usize, mut skim: Skim) -> Result<BytesMut, CloseReason> {
         self.ahead.advance(LENGTH_BYTES.min(self.ahead.len()));
@@ -354,15 +395,14 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
 
     /// Reads a frame without its length prefix. The caller must have reserved the memory that is allocated here.
     async fn frame(&mut self, length: usize) -> Result<BytesMut, CloseReason> {
-        self.ahead.advance(LENGTH_BYTES.min(self.ahead.len()));
         let mut frame = BytesMut::with_capacity(length);
-        frame.put((&mut self.ahead).take(length));
+        self.move_into(&mut frame, LENGTH_BYTES, length);
         while frame.len() < length {
             let missing = length.saturating_sub(frame.len());
             // A read that leaves room shows that the socket is empty, which saves the call that would find nothing.
             if missing < READ_AHEAD_BYTES {
                 self.fill().await?;
-                frame.put((&mut self.ahead).take(missing));
+                self.move_into(&mut frame, 0, length);
                 continue;
             }
             let read = self.stream.read_buf(&mut (&mut frame).limit(missing)).await;

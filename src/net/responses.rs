@@ -10,12 +10,12 @@ use super::listener::Network;
 use super::pipeline::Pipeline;
 use super::requests::{FrameAction, ReadyRequest};
 use crate::api::presence::{Hangup, Presence};
-use crate::api::service::{Handled, HandlerFuture, Peer, Piece};
+use crate::api::service::{Handled, HandlerFuture, Peer, Piece, SHORT_RESPONSE_BYTES};
 use crate::runtime::futures::{noting_wait, within};
 use crate::runtime::log_reads::ReadAhead;
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use smallvec::SmallVec;
@@ -43,12 +43,16 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
     while poll_fn(|context| in_flight.poll_responses(pipeline, peer, net, context)).await {
         let now = activity.touch();
         let (count, end) = output.frame(&mut in_flight, now, net);
-        let (written, has_waited) = noting_wait(writer.write(&mut output.pieces, now, net, activity)).await;
+        let (written, has_waited) = match poll_fn(|context| Poll::Ready(writer.try_write(&mut output, context))).await {
+            Poll::Ready(written) => (written.map_err(CloseReason::Broken), false),
+            Poll::Pending => noting_wait(writer.write(output.all_pieces(), now, net, activity)).await,
+        };
         if let Some(end) = written.err().or(end) {
             return end;
         }
         output.pieces.shrink_to(KEPT_PIECES);
-        in_flight.0.drain(..count).for_each(|(slot, _)| pipeline.release(slot.api));
+        output.tail.shrink_to(SHORT_RESPONSE_BYTES);
+        (0..count).filter_map(|_| in_flight.0.pop_front()).for_each(|(slot, _)| pipeline.release(slot.api));
         if has_waited {
             activity.touch();
             // These requests have waited for the client to read.
@@ -121,7 +125,9 @@ impl InFlightRequests {
         net: &Network,
         context: &mut Context<'_>,
     ) -> Poll<bool> {
-        self.0.iter_mut().for_each(|(slot, state)| state.poll(slot, context));
+        for (slot, state) in &mut self.0 {
+            state.poll(slot, context);
+        }
         while !matches!(self.0.front(), Some((_, RequestState::Done(_)))) {
             match ready!(pipeline.poll_next(context)) {
                 Some(ready) if is_given_up(&ready, peer) => {
@@ -155,8 +161,8 @@ impl RequestState {
 #[derive(Default)]
 struct Output {
     pieces: VecDeque<Piece>,
-    /// Headers are split off this buffer, which is used again once they are written.
-    headers: BytesMut,
+    /// The headers and short bodies that follow the pieces.
+    tail: Vec<u8>,
 }
 
 impl Output {
@@ -168,6 +174,9 @@ impl Output {
             let RequestState::Done(handled) = state else { break };
             let bytes = match std::mem::replace(handled, Handled::Nothing) {
                 Handled::Response(body) => self.push(slot, body),
+                Handled::Short(body) => {
+                    self.push_header(slot, body.len()).inspect(|_| self.tail.extend_from_slice(&body))
+                }
                 Handled::WithFiles(body) => self.push(slot, body),
                 Handled::Nothing => Ok(0),
                 Handled::Close(reason) => Err(CloseReason::Refused(reason)),
@@ -184,12 +193,27 @@ impl Output {
     /// Adds the length, header and body of a response, and returns their size in bytes.
     fn push<P: Payload + Into<Piece>>(&mut self, slot: &RequestSlot, body: Vec<P>) -> Result<usize, CloseReason> {
         let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
-        header::put_response(&mut self.headers, slot.api, slot.version, slot.correlation_id, body_bytes)
-            .ok_or(CloseReason::ResponseTooLong(slot.api))?;
-        let bytes = self.headers.len().saturating_add(body_bytes);
-        self.pieces.push_back(self.headers.split().freeze().into());
-        body.into_iter().filter(|piece| piece.size() > 0).for_each(|piece| self.pieces.push_back(piece.into()));
+        let bytes = self.push_header(slot, body_bytes)?;
+        self.all_pieces().extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));
         Ok(bytes)
+    }
+
+    /// Returns the size of the whole response.
+    fn push_header(&mut self, slot: &RequestSlot, body_bytes: usize) -> Result<usize, CloseReason> {
+        let before = self.tail.len();
+        match header::put_response(&mut self.tail, slot.api, slot.version, slot.correlation_id, body_bytes) {
+            Some(()) => Ok(self.tail.len() - before + body_bytes),
+            None => Err(CloseReason::ResponseTooLong(slot.api)),
+        }
+    }
+
+    /// Turns the tail into a piece.
+    fn all_pieces(&mut self) -> &mut VecDeque<Piece> {
+        if !self.tail.is_empty() {
+            self.pieces.push_back(Bytes::copy_from_slice(&self.tail).into());
+            self.tail.clear();
+        }
+        &mut self.pieces
     }
 }
 
@@ -206,6 +230,16 @@ pub(super) struct ResponseWriter<W> {
 }
 
 impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
+    /// Writes short responses with one call. `Pending` means that the caller must [`write`](Self::write) what is left.
+    fn try_write(&mut self, output: &mut Output, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if !output.pieces.is_empty() || output.tail.is_empty() {
+            return Poll::Pending;
+        }
+        let written = ready!(Pin::new(&mut self.stream).poll_write(context, &output.tail))?;
+        output.tail.drain(..written);
+        if output.tail.is_empty() { Pin::new(&mut self.stream).poll_flush(context) } else { Poll::Pending }
+    }
+
     /// Writes all pieces and releases each as it is written. [`stall`](super::NetLimits::stall) limits slow clients.
     pub(super) async fn write(
         &mut self,

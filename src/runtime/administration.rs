@@ -15,7 +15,7 @@ use crate::runtime::messages::{
     Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
     TopicKey,
 };
-use crate::runtime::router::PendingReply;
+use crate::runtime::pending_replies::PendingReply;
 
 // ---- Topics and partitions ----
 
@@ -108,14 +108,14 @@ impl Broker {
     pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
         let waiting = self.router().pending_replies.register();
         self.router().deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
-        expect_reply!(Reply::LogStart, await_reply(waiting, Refusal::NotLeaderOrFollower).await?)
+        expect_reply!(Reply::LogStart, await_reply(waiting).await?)
     }
 
     /// DescribeProducers. Fails with `UnknownTopicOrPartition` or `KafkaStorageError`.
     pub async fn describe_producers(&self, part: PartitionId) -> Result<Vec<ProducerState>, Refusal> {
         let waiting = self.router().pending_replies.register();
         self.router().deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
-        expect_reply!(Reply::Producers, await_reply(waiting, Refusal::NotLeaderOrFollower).await?)
+        expect_reply!(Reply::Producers, await_reply(waiting).await?)
     }
 }
 
@@ -265,7 +265,7 @@ impl Broker {
         self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }.into()));
         let mut results = Vec::with_capacity(waiting.len());
         for (_, waiting) in waiting {
-            results.push(await_reply(waiting, Refusal::NotCoordinator).await.map(drop));
+            results.push(await_reply(waiting).await.map(drop));
         }
         results
     }

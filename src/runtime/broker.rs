@@ -29,9 +29,10 @@ use crate::runtime::fencing::ConnectedClients;
 use crate::runtime::fetch_sessions::FetchSessions;
 use crate::runtime::log_reads::Reads;
 use crate::runtime::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
+use crate::runtime::pending_replies::PendingReply;
 use crate::runtime::quotas::Throttling;
 use crate::runtime::response_memory::ResponseMemory;
-use crate::runtime::router::{PendingReply, Router};
+use crate::runtime::router::Router;
 
 pub use crate::runtime::readable::Readable;
 pub use produce::{AppendRefusal, Batch};
@@ -188,14 +189,14 @@ impl Broker {
         self.router.disk_full_reason().is_some()
     }
 
-    /// Sends a command to the coordinator and waits for the reply.
+    /// Sends a command to the coordinator at once, and returns the wait for the reply.
     ///
     /// # Errors
     /// The command's own refusal, or `NotCoordinator` during shutdown or if the disk is too full to store the change.
-    pub async fn request(&self, command: Command) -> Result<Reply, Refusal> {
+    pub fn request(&self, command: Command) -> impl Future<Output = Result<Reply, Refusal>> {
         let waiting = self.router.pending_replies.register();
         self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command.into()));
-        await_reply(waiting, Refusal::NotCoordinator).await
+        await_reply(waiting)
     }
 
     pub(super) async fn query(&self, query: StateQuery) -> Result<Reply, Refusal> {
@@ -212,12 +213,9 @@ pub(super) fn new_topic_id() -> TopicId {
     }
 }
 
-pub(super) async fn await_reply(waiting: PendingReply<'_>, gone: Refusal) -> Result<Reply, Refusal> {
-    match waiting.receive().await {
-        None => Err(gone),
-        Some(Reply::Refused(refusal)) => Err(refusal),
-        Some(reply) => Ok(reply),
-    }
+pub(super) async fn await_reply(waiting: PendingReply<'_>) -> Result<Reply, Refusal> {
+    let reply = waiting.await;
+    if let Reply::Refused(refusal) = reply { Err(refusal) } else { Ok(reply) }
 }
 
 /// Logs a reply of the wrong variant, which is a bug in the broker, and returns a retriable refusal.

@@ -168,6 +168,10 @@ impl Events {
         }
     }
 
+    pub fn has_tracer(&self) -> bool {
+        self.tracer.is_some()
+    }
+
     /// Whether the console's history is kept.
     pub fn has_history(&self) -> bool {
         self.history.is_some()

@@ -17,9 +17,10 @@ struct QueueState<W> {
 }
 
 impl<W> QueueState<W> {
-    fn take(&mut self, upto: u64) -> Vec<W> {
-        let count = self.waiting.partition_point(|(position, _)| *position <= upto);
-        self.waiting.drain(..count).map(|(_, waiter)| waiter).collect()
+    fn take(&mut self, upto: u64, released: &mut Vec<W>) {
+        while let Some((_, waiter)) = self.waiting.pop_front_if(|(position, _)| *position <= upto) {
+            released.push(waiter);
+        }
     }
 }
 
@@ -29,21 +30,26 @@ impl<W> FlushQueue<W> {
     }
 
     /// Waits for `upto`. If that is on disk already, the waiter is handed back at once.
+    #[inline]
     pub fn wait(&self, upto: u64, waiter: W) -> Option<W> {
         let mut state = self.state.lock();
         if state.flushed >= upto {
             return Some(waiter);
         }
-        let at = state.waiting.partition_point(|(position, _)| *position <= upto);
-        state.waiting.insert(at, (upto, waiter));
+        if state.waiting.back().is_none_or(|(last, _)| *last <= upto) {
+            state.waiting.push_back((upto, waiter));
+        } else {
+            let at = state.waiting.partition_point(|(position, _)| *position <= upto);
+            state.waiting.insert(at, (upto, waiter));
+        }
         None
     }
 
-    /// Records that everything up to `upto` is on disk, and returns the released waiters in order.
-    pub fn advance(&self, upto: u64) -> Vec<W> {
+    /// Records that everything up to `upto` is on disk, and adds its waiters to `released` in order.
+    pub fn advance(&self, upto: u64, released: &mut Vec<W>) {
         let mut state = self.state.lock();
         state.flushed = state.flushed.max(upto);
-        state.take(upto)
+        state.take(upto, released);
     }
 
     /// Like [`advance`](Self::advance), but the position moves only after `release` has handled all waiters. A waiter
@@ -51,7 +57,8 @@ impl<W> FlushQueue<W> {
     pub fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
         loop {
             let mut state = self.state.lock();
-            let done = state.take(upto);
+            let mut done = Vec::with_capacity(state.waiting.partition_point(|(position, _)| *position <= upto));
+            state.take(upto, &mut done);
             if done.is_empty() {
                 state.flushed = state.flushed.max(upto);
                 return;

@@ -20,7 +20,7 @@ pub fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) ->
 }
 
 enum Part<F: Future> {
-    Running(Pin<Box<F>>),
+    Running(F),
     Done(F::Output),
 }
 
@@ -43,11 +43,11 @@ impl Wake for PartWaker {
     }
 }
 
-impl<F: Future> Part<F> {
+impl<F: Future + Unpin> Part<F> {
     /// Returns whether this call has completed it.
     fn poll(&mut self, context: &mut Context<'_>) -> bool {
         let Self::Running(future) = self else { return false };
-        let Poll::Ready(output) = future.as_mut().poll(context) else { return false };
+        let Poll::Ready(output) = Pin::new(future).poll(context) else { return false };
         *self = Self::Done(output);
         true
     }
@@ -55,7 +55,12 @@ impl<F: Future> Part<F> {
 
 /// Awaits all futures and returns their outputs in order. The first poll starts all of them, in order.
 pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
-    let mut parts: Vec<Part<F>> = futures.into_iter().map(|future| Part::Running(Box::pin(future))).collect();
+    join_unpinned(futures.into_iter().map(Box::pin)).await
+}
+
+/// Like [`join_all`], for futures that need no box.
+pub async fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
+    let mut parts: Vec<Part<F>> = futures.map(Part::Running).collect();
     let mut running = parts.len();
     let woken = (running > FEW).then(|| Arc::new(Woken::new(((0..running).collect(), Waker::noop().clone()))));
     poll_fn(|context| {
@@ -72,11 +77,13 @@ pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
         if running > 0 { Poll::Pending } else { Poll::Ready(()) }
     })
     .await;
-    let done = |part| match part {
-        Part::Running(_) => None,
-        Part::Done(output) => Some(output),
-    };
-    parts.into_iter().filter_map(done).collect()
+    let mut outputs = Vec::with_capacity(parts.len());
+    for part in parts {
+        if let Part::Done(output) = part {
+            outputs.push(output);
+        }
+    }
+    outputs
 }
 
 /// Returns the output of the first future to complete.

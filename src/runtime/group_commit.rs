@@ -101,16 +101,16 @@ impl Waiter {
     fn release(self, outbox: &mut Vec<Outgoing>) {
         match self {
             Self::Outgoing(outgoing) => outbox.push(outgoing),
-            Self::View(shared, view) => outbox.append(&mut publish_flushed(&shared, view)),
+            Self::View(shared, view) => publish_flushed(&shared, view, outbox),
         }
     }
 }
 
-/// Publishes a view that has reached the disk, then returns the messages that waited for it. In this order, a client
+/// Publishes a view that has reached the disk, then releases the messages that waited for it. In this order, a client
 /// that gets its reply can read what it wrote.
-pub(super) fn publish_flushed(shared: &SharedPartition, view: Published) -> Vec<Outgoing> {
+pub(super) fn publish_flushed(shared: &SharedPartition, view: Published, outbox: &mut Vec<Outgoing>) {
     shared.publish(view);
-    shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
+    shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0), outbox);
 }
 
 /// A partition has at most one flush in flight. Appends that are written meanwhile go into the next one.
@@ -365,7 +365,7 @@ impl GroupCommit {
         }
         self.state.lock().journal.written(group);
         self.waiters.advance_with(group.last_entry, |waiters| {
-            let mut outbox = Vec::with_capacity(waiters.len());
+            let mut outbox = Vec::with_capacity(2 * waiters.len());
             waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
             deliver(outbox);
         });

@@ -51,6 +51,8 @@ pub struct CatalogUpdate {
     pub changed: Vec<TopicId>,
 }
 
+pub type DecisionIds = smallvec::SmallVec<[u64; 4]>;
+
 #[derive(Debug)]
 pub enum CoordinatorMessage {
     /// The command is shared, because a request may wait or run again, and so that messages are small.
@@ -59,7 +61,7 @@ pub enum CoordinatorMessage {
     /// can arrive in either order.
     Sealed(Sealed),
     /// A partition reports on its markers for these decision ids.
-    MarkersWritten(PartitionId, Vec<u64>, MarkerStatus),
+    MarkersWritten(PartitionId, DecisionIds, MarkerStatus),
     /// A partition's new recovery point and log start, to be stored without a reply.
     Checkpoint(PartitionId, RecoveryPoint, Offset),
     /// The partition gets a reply when its new log start is on disk.

@@ -43,6 +43,7 @@ pub mod log_reads;
 pub mod messages;
 pub mod partition;
 pub mod partitions;
+pub mod pending_replies;
 pub mod quotas;
 pub mod readable;
 pub mod readiness;

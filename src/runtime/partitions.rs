@@ -81,16 +81,17 @@ impl Slot {
     }
 
     /// Adds a message and marks the slot as scheduled. Returns whether it was scheduled before.
+    #[inline]
     fn enqueue(&self, message: PartitionMessage) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
-        mailbox.messages.push(message);
+        mailbox.push(message);
         std::mem::replace(&mut mailbox.scheduled, Scheduled::Yes)
     }
 
     /// Adds a message that may wait. Returns whether the caller must queue [`Work::Bulk`].
     fn enqueue_bulk(&self, message: PartitionMessage) -> bool {
         let mut mailbox = self.mailbox.lock();
-        mailbox.messages.push(message);
+        mailbox.push(message);
         mailbox.change(Scheduled::No, Scheduled::Bulk)
     }
 
@@ -131,6 +132,15 @@ enum Scheduled {
 }
 
 impl Mailbox {
+    #[inline]
+    fn push(&mut self, message: PartitionMessage) {
+        // A turn takes the list, and a round's messages should fit into the next one without growing it.
+        if self.messages.capacity() == 0 {
+            self.messages = Vec::with_capacity(8);
+        }
+        self.messages.push(message);
+    }
+
     /// Returns whether the state was `from`.
     fn change(&mut self, from: Scheduled, to: Scheduled) -> bool {
         let is_changed = self.scheduled == from;
@@ -374,7 +384,7 @@ impl Partitions {
         };
         if matches!(message, PartitionMessage::Grant(_)) && !slot.shared.is_unloaded() {
             // A grant has no effect before the next message, so it shares that one's turn.
-            slot.mailbox.lock().messages.push(message);
+            slot.mailbox.lock().push(message);
         } else if message.light_bytes().is_none_or(|bytes| bytes > SMALL_BYTES) {
             self.schedule(&slot, message);
         } else if slot.enqueue(message) != Scheduled::Yes {

@@ -1,18 +1,18 @@
 //! Delivers messages to the coordinator and the partitions, and hands their replies to the waiting requests.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
-use crate::engine::{ReplyTo, SortedMap};
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::inbox::Inbox;
-use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, Reply};
+use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
 use crate::runtime::partitions::Partitions;
+use crate::runtime::pending_replies::PendingReplies;
 use crate::runtime::rounds::Rounds;
 use crate::store::StoreError;
 
@@ -70,6 +70,7 @@ impl Router {
     }
 
     /// Delivers one message. Nothing is delivered after a storage failure, because a reply could be false.
+    #[inline]
     pub fn deliver(&self, outgoing: Outgoing) {
         if self.broken.get().is_some() {
             return;
@@ -79,22 +80,31 @@ impl Router {
             Outgoing::Coordinator(message) => self.to_coordinator(message),
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
             Outgoing::Bulk(part, message) => self.partitions.send_bulk(part, message, self),
-            Outgoing::Access(access) => {
-                self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
-                *self.access.write() = access;
-            }
-            Outgoing::Catalog(update) => {
-                (self.add_partitions)(&update, &self.partitions);
-                self.partitions.remove(&update.deleted);
-                self.catalog.send_replace(update.catalog);
-            }
+            Outgoing::Access(access) => self.publish_access(access),
+            Outgoing::Catalog(update) => self.publish_catalog(update),
         }
+    }
+
+    #[cold]
+    fn publish_access(&self, access: Arc<Access>) {
+        self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
+        *self.access.write() = access;
+    }
+
+    #[cold]
+    fn publish_catalog(&self, update: CatalogUpdate) {
+        (self.add_partitions)(&update, &self.partitions);
+        self.partitions.remove(&update.deleted);
+        self.catalog.send_replace(update.catalog);
     }
 
     /// Delivers messages in order. The coordinator gets all of its messages before it takes a turn.
     pub fn deliver_all(&self, outbox: Vec<Outgoing>) {
         let mut for_coordinator = false;
-        for outgoing in outbox.into_iter().take_while(|_| self.broken.get().is_none()) {
+        for outgoing in outbox {
+            if self.broken.get().is_some() {
+                break;
+            }
             if let Outgoing::Coordinator(message) = outgoing {
                 self.coordinator.push(message);
                 for_coordinator = true;
@@ -160,66 +170,5 @@ impl Router {
     /// Returns the reason why delivery has stopped, if it has.
     pub fn failure(&self) -> Option<&str> {
         self.broken.get().map(String::as_str)
-    }
-}
-
-const SHARDS: usize = 16;
-
-/// The requests that wait for a reply. Each [`ReplyTo`] is used once, so a reply to a canceled request is dropped.
-pub struct PendingReplies {
-    next: AtomicU64,
-    shards: [Mutex<SortedMap<u64, oneshot::Sender<Reply>>>; SHARDS],
-}
-
-impl Default for PendingReplies {
-    fn default() -> Self {
-        Self { next: AtomicU64::new(1), shards: std::array::from_fn(|_| Mutex::new(SortedMap::new())) }
-    }
-}
-
-/// One request's entry in [`PendingReplies`]. Dropping it removes the entry.
-pub struct PendingReply<'a> {
-    replies: &'a PendingReplies,
-    pub to: ReplyTo,
-    reply: oneshot::Receiver<Reply>,
-}
-
-impl PendingReplies {
-    pub fn register(&self) -> PendingReply<'_> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let (sender, reply) = oneshot::channel();
-        if let Some(shard) = self.shard(number) {
-            shard.lock().insert(number, sender);
-        }
-        PendingReply { replies: self, to: ReplyTo(number), reply }
-    }
-
-    pub fn deliver(&self, to: ReplyTo, reply: Reply) {
-        let waiting = self.shard(to.0).and_then(|shard| shard.lock().remove(&to.0));
-        if let Some(sender) = waiting {
-            // The send fails only if the request was canceled.
-            drop(sender.send(reply));
-        }
-    }
-
-    fn shard(&self, number: u64) -> Option<&Mutex<SortedMap<u64, oneshot::Sender<Reply>>>> {
-        let shards = u64::try_from(SHARDS).unwrap_or(1);
-        self.shards.get(usize::try_from(number % shards).unwrap_or(0))
-    }
-}
-
-impl PendingReply<'_> {
-    /// Waits for the reply. Returns `None` if the sender was dropped at shutdown.
-    pub async fn receive(mut self) -> Option<Reply> {
-        (&mut self.reply).await.ok()
-    }
-}
-
-impl Drop for PendingReply<'_> {
-    fn drop(&mut self) {
-        // Delivery has removed the entry of a reply that was received.
-        if let Some(shard) = self.replies.shard(self.to.0).filter(|_| !self.reply.is_terminated()) {
-            shard.lock().remove(&self.to.0);
-        }
     }
 }

@@ -289,8 +289,10 @@ impl OsFile {
 
 impl File for OsFile {
     fn write_at(&self, parts: &[IoSlice<'_>], mut pos: u64) -> io::Result<()> {
-        let mut slices: Vec<IoSlice<'_>> = parts.iter().filter(|part| !part.is_empty()).copied().collect();
+        let mut slices = smallvec::SmallVec::<[IoSlice<'_>; 12]>::from_slice(parts);
         let mut left: &mut [IoSlice<'_>] = &mut slices;
+        // Each advance also skips the empty slices at the front, so no write is of zero bytes.
+        IoSlice::advance_slices(&mut left, 0);
         while !left.is_empty() {
             let some = left.get(..left.len().min(MAX_SLICES)).unwrap_or_default();
             let written = retry_on_intr(|| rustix::io::pwritev(&self.fd, some, pos))?;

@@ -173,12 +173,15 @@ fn seed(disk: &dyn Disk) -> Result<Option<u32>, StoreError> {
     Ok(Some(crc32c::crc32c(format!("{boot}/{}", disk.identity().map_err(failed)?).as_bytes())))
 }
 
-fn encode(seed: u32, number: i64) -> Vec<u8> {
-    let number = number.to_be_bytes();
-    [&number[..], &crc32c::crc32c_append(seed, &number).to_be_bytes()].concat()
+fn encode(seed: u32, number: i64) -> [u8; RECORD_BYTES] {
+    let mut record = [0; RECORD_BYTES];
+    let (front, checksum) = record.split_at_mut(size_of::<i64>());
+    front.copy_from_slice(&number.to_be_bytes());
+    checksum.copy_from_slice(&crc32c::crc32c_append(seed, front).to_be_bytes());
+    record
 }
 
 fn decode(seed: u32, record: &[u8; RECORD_BYTES]) -> Option<i64> {
     let number = i64::from_be_bytes(*record.first_chunk()?);
-    (encode(seed, number) == record).then_some(number)
+    (encode(seed, number) == *record).then_some(number)
 }

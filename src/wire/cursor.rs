@@ -58,9 +58,15 @@ impl<'a> Cursor<'a> {
 
     /// Reads an unsigned varint of at most five bytes. A value above 32 bits is refused, because the codec might read
     /// it differently.
+    #[inline(always)]
     pub(super) fn varint(&mut self) -> Result<u32, Malformed> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
+        let [first] = self.exactly()?;
+        if first < 0x80 { Ok(first.into()) } else { self.long_varint(first) }
+    }
+
+    fn long_varint(&mut self, first: u8) -> Result<u32, Malformed> {
+        let mut value = u32::from(first & 0x7f);
+        for shift in [7, 14, 21, 28] {
             let [byte] = self.exactly()?;
             if shift == 28 && byte > 0x0f {
                 return Err(Malformed::VarintTooLong);
@@ -74,6 +80,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads the length prefix of a string, byte string or array. `None` means null.
+    #[inline]
     pub(super) fn length(&mut self, width: Width) -> Result<Option<usize>, Malformed> {
         let length = match width {
             Width::Compact => i64::from(self.varint()?) - 1,
@@ -97,6 +104,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads the number of tagged fields and subtracts it from `left`.
+    #[inline]
     pub(super) fn tag_count(&mut self, left: &mut u32) -> Result<u32, Malformed> {
         let count = self.varint()?;
         *left = left.checked_sub(count).ok_or(Malformed::TooManyTags)?;

@@ -5,6 +5,7 @@ use super::codes;
 use super::cursor::{Cursor, Malformed, Width};
 use crate::engine::refusal::Refusal;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::sync::Arc;
 
 /// The maximum number of tagged fields in a header. Current clients send none, but newer ones may.
 const HEADER_TAGS: u32 = 64;
@@ -17,19 +18,25 @@ const KEY_AND_VERSION_BYTES: usize = 4;
 pub struct RequestHeader {
     pub correlation_id: i32,
     /// The client id is not a compact string even in flexible versions (V-102).
-    pub client_id: Option<String>,
+    pub client_id: Option<Arc<str>>,
 }
 
-/// Removes the header from a frame that has no length prefix, and leaves the body in `frame`.
-pub fn take_request(api: Api, version: i16, frame: &mut Bytes) -> Result<RequestHeader, Malformed> {
+/// Removes the header from a frame that has no length prefix, and leaves the body in `frame`. The client id shares
+/// `usual_id` if they are equal.
+pub fn take_request(
+    api: Api,
+    version: i16,
+    frame: &mut Bytes,
+    usual_id: Option<&Arc<str>>,
+) -> Result<RequestHeader, Malformed> {
     let mut cursor = Cursor::new(frame);
     cursor.take(KEY_AND_VERSION_BYTES)?;
     let correlation_id = cursor.i32()?;
     let client_id = match cursor.length(Width::Short)? {
-        Some(length) => {
-            let text = std::str::from_utf8(cursor.take(length)?).map_err(|_| Malformed::NotUtf8)?;
-            Some(text.to_owned())
-        }
+        Some(length) => Some(match (cursor.take(length)?, usual_id) {
+            (bytes, Some(usual)) if usual.as_bytes() == bytes => Arc::clone(usual),
+            (bytes, _) => str::from_utf8(bytes).map_err(|_| Malformed::NotUtf8)?.into(),
+        }),
         None => None,
     };
     if api.is_flexible(version) {
@@ -48,14 +55,13 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
 }
 
 /// Appends the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
-pub fn put_response(out: &mut BytesMut, api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<()> {
+pub fn put_response(out: &mut Vec<u8>, api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<()> {
     let tags = api.has_response_tags(version);
     let length = i32::try_from(body_bytes.checked_add(if tags { 5 } else { 4 })?).ok()?;
-    out.reserve(9);
-    out.put_i32(length);
-    out.put_i32(correlation_id);
+    out.extend_from_slice(&length.to_be_bytes());
+    out.extend_from_slice(&correlation_id.to_be_bytes());
     if tags {
-        out.put_u8(0);
+        out.push(0);
     }
     Some(())
 }

@@ -7,14 +7,17 @@ pub mod apis;
 pub mod codes;
 mod cursor;
 pub mod fetch_response;
+pub mod fields;
 pub mod frame;
 pub mod guard;
 pub mod header;
 pub mod otlp;
+pub mod produce;
 pub mod sasl;
 pub mod share;
 pub mod skim;
 pub mod staged_offsets;
+pub mod transactions;
 pub mod unacked;
 
 pub use apis::{Api, Order};

@@ -25,7 +25,7 @@ pub fn is_among(stream: &[u8]) -> bool {
         let (mut front, mut body) = (Cursor::new(frame), Bytes::copy_from_slice(frame));
         let (Ok(key), Ok(version)) = (front.i16(), front.i16()) else { return false };
         key == Api::Produce.key()
-            && header::take_request(Api::Produce, version, &mut body).is_ok()
+            && header::take_request(Api::Produce, version, &mut body, None).is_ok()
             && is_body(version, &body)
     })
 }

@@ -8,6 +8,7 @@ use oncelog::wire::Malformed;
 use oncelog::wire::frame::{self, FrameKind, FrameLimits};
 use oncelog::wire::share::ShareRequest;
 use oncelog::wire::skim::Skim;
+use oncelog::wire::transactions::{AddPartitions, EndTxn};
 use oncelog::wire::{Api, guard, header};
 
 use crate::Seeds;
@@ -36,8 +37,21 @@ pub(crate) fn check(input: &[u8]) {
         let read = ShareRequest::read(api, version, &body).map(drop);
         assert!(matches!(read, Ok(()) | Err(Malformed::NotUtf8)), "{api} {version}: {read:?}");
     }
+    if let Some(read) = read_in_place(api, version, &body) {
+        let decoded = (codec(api).request)(version, body.clone());
+        assert_eq!(read.is_ok(), decoded.is_ok(), "{api} {version}: {read:?}, but the codec has {decoded:?}");
+    }
     if let Some(shorter) = passed.consumed.checked_sub(1) {
         assert!(guard::check(api, version, &body[..shorter]).is_err(), "{api} {version}: a truncated body passes");
+    }
+}
+
+fn read_in_place(api: Api, version: i16, body: &Bytes) -> Option<Result<(), Malformed>> {
+    match (api, version) {
+        (Api::Produce, _) => Some(oncelog::wire::produce::ProduceRequest::read(version, body).map(drop)),
+        (Api::AddPartitionsToTxn, ..=3) => Some(AddPartitions::read(version, body).map(drop)),
+        (Api::EndTxn, _) => Some(EndTxn::read(version, body).map(drop)),
+        _ => None,
     }
 }
 
@@ -46,7 +60,7 @@ pub(crate) fn request(frame: &[u8]) -> Option<Incoming> {
     let opening = frame::classify(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
     let Ok(FrameKind::Request(api, version)) = opening else { return None };
     let mut body = Bytes::copy_from_slice(frame);
-    let header = header::take_request(api, version, &mut body).ok()?;
+    let header = header::take_request(api, version, &mut body, None).ok()?;
     guard::check(api, version, &body).ok()?;
     Some(Incoming { api, version, correlation_id: header.correlation_id, client_id: header.client_id, body })
 }

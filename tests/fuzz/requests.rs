@@ -88,10 +88,10 @@ impl Broker {
             pending.await
         };
         match reply {
-            Handled::Response(_) if version > frames::codec(api).highest => {}
-            Handled::Response(pieces) => {
-                let body = pieces.concat();
-                assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");
+            Handled::Response(_) | Handled::Short(_) if version > frames::codec(api).highest => {}
+            Handled::Response(_) | Handled::Short(_) => {
+                let body = reply.to_body().unwrap();
+                assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body), "{api} {version}");
             }
             Handled::WithFiles(_) => assert_eq!(api, Api::Fetch),
             Handled::Nothing => assert_eq!(api, Api::Produce),

@@ -3,8 +3,6 @@
 //! The add precedes the append, and the connection's later requests wait for it. Otherwise a pipelined batch could use
 //! the new grant first, and its sequence error would fail the transaction.
 
-use kafka_protocol::messages::ProduceRequest;
-
 use super::Validated;
 use crate::api::{Call, Ctx};
 use crate::engine::PartitionId;
@@ -12,10 +10,11 @@ use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::Addition;
 use crate::runtime::broker::Batch;
 use crate::wire::codes;
+use crate::wire::produce::ProduceRequest;
 
 /// Whether the coordinator must be asked. It need not be if every partition already has the transaction's grant. Each
 /// partition checks its grant again when it appends, so one that is sealed meanwhile admits nothing.
-pub(super) fn is_needed(ctx: &Ctx, call: &Call, request: &ProduceRequest, validated: &[Validated]) -> bool {
+pub(super) fn is_needed(ctx: &Ctx, call: &Call, request: &ProduceRequest<'_>, validated: &[Validated]) -> bool {
     let partitions = &ctx.broker.router().partitions;
     let may_lack_grant = |validated: &Validated| match validated {
         Validated::Accepted(part, batch) => {
@@ -34,8 +33,8 @@ pub(super) async fn add(ctx: &Ctx, call: &Call, validated: &mut [Validated]) {
     let Some((id, producer)) = first.and_then(|(_, batch)| batch.id.clone().zip(batch.header.producer())) else {
         return;
     };
-    let parts = validated.iter().filter_map(transactional).map(|(part, _)| part).collect();
-    let Err(refusal) = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts), call.client()).await else { return };
+    let addition = Addition::of_parts(validated.iter().filter_map(transactional).map(|(part, _)| part));
+    let Err(refusal) = ctx.broker.add_to_txn(id, producer, addition, call.client()).await else { return };
     for one in validated {
         let Some((part, batch)) = transactional(one) else { continue };
         if codes::is_retriable(call.code(refusal)) {

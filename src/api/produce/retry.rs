@@ -1,7 +1,6 @@
 //! Reports refused batches that the client will retry, so that later batches cannot overtake them (KAFKA-14920).
 
 use bytes::Bytes;
-use kafka_protocol::messages::ProduceRequest;
 
 use super::validate;
 use crate::api::{Call, Ctx};
@@ -18,8 +17,8 @@ pub(super) fn report(ctx: &Ctx, part: PartitionId, records: Option<&Bytes>, code
 
 /// Returns the header of a refused batch if its producer will retry it.
 fn retried_header(records: Option<&Bytes>, code: i16) -> Option<Header> {
-    let header =
-        validate::header(records).filter(|header| header.producer().is_some() && will_be_retried(header, code))?;
+    let header = validate::header(records.map(AsRef::as_ref))
+        .filter(|header| header.producer().is_some() && will_be_retried(header, code))?;
     let batch = records?.get(..header.size()?)?;
     // A damaged header may name a producer that never sent this.
     (checksum(batch) == header.crc).then_some(header)
@@ -27,13 +26,14 @@ fn retried_header(records: Option<&Bytes>, code: i16) -> Option<Header> {
 
 /// Calls [`report`] for every batch of a request that was refused as a whole.
 pub(crate) fn report_all(ctx: &Ctx, call: &Call, code: i16) {
-    let Ok(request) = call.decode::<ProduceRequest>() else { return };
+    let body = call.body();
+    let Ok(request) = super::read(call, &body) else { return };
     let catalog = ctx.broker.catalog();
-    for data in &request.topic_data {
+    for data in &request.topics {
         let Some(topic) = super::named(call, data).lookup(&catalog) else { continue };
-        for partition in &data.partition_data {
+        for partition in &data.partitions {
             if let Some(part) = topic.part(partition.index) {
-                report(ctx, part, partition.records.as_ref(), code);
+                report(ctx, part, request.records(partition).as_ref(), code);
             }
         }
     }

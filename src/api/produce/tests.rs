@@ -7,7 +7,7 @@ use crate::engine::batch::samples::{assemble, header};
 use crate::engine::batch::{CodecBudget, Header, checksum};
 use crate::engine::{PartitionId, Refusal};
 use crate::runtime::broker::Batch;
-use kafka_protocol::messages::produce_request::PartitionProduceData;
+use crate::wire::produce::PartitionData;
 
 /// One record without key and value, at the batch's own time.
 const RECORD: &[u8] = &[12, 0, 0, 0, 1, 1, 0];
@@ -65,15 +65,11 @@ fn a_request_writes_for_one_transactional_producer() {
 
 #[test]
 fn the_transactional_bit_is_seen_before_anything_is_checked() {
-    let of = |records: Option<Vec<u8>>| is_transactional(&partition(records));
+    let of = |records: Option<Vec<u8>>| is_transactional(&PartitionData { index: 0, records: records.as_deref() });
     assert!(of(Some(assemble(&transactional(1, 0), RECORD))), "T-301");
     assert!(!of(Some(assemble(&header(1), RECORD))));
     assert!(!of(Some(vec![0xff; 60])));
     assert!(!of(None));
-}
-
-fn partition(records: Option<Vec<u8>>) -> PartitionProduceData {
-    PartitionProduceData::default().with_records(records.map(Bytes::from))
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub(super) struct PartitionRecords {
 
 impl PartitionRecords {
     pub(super) fn header(&self) -> Option<Header> {
-        header(self.records.as_ref())
+        header(self.records.as_deref())
     }
 
     pub(super) fn needs_recompression(&self) -> bool {
@@ -85,15 +85,14 @@ impl PartitionRecords {
 }
 
 /// Reads the first batch header without validating it. Returns `None` unless its magic is 2.
-pub(super) fn header(records: Option<&Bytes>) -> Option<Header> {
+pub(super) fn header(records: Option<&[u8]>) -> Option<Header> {
     Header::read(records?).filter(|header| header.magic == 2)
 }
 
 /// Returns the first batch. It is copied only if its maximum timestamp must be corrected.
 pub(super) fn first_batch(records: Option<&Bytes>, header: Header) -> (Header, Bytes) {
-    let records = records.cloned().unwrap_or_default();
-    let size = header.size().unwrap_or(0).min(records.len());
-    let batch = records.slice(..size);
+    let mut batch = records.cloned().unwrap_or_default();
+    batch.truncate(header.size().unwrap_or(0));
     if Header::read(&batch).is_some_and(|written| written.max_timestamp == header.max_timestamp) {
         return (header, batch);
     }

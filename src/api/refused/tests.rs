@@ -6,7 +6,6 @@ use kafka_protocol::protocol::{Decodable, Request};
 use super::{can_be_refused, refused};
 use crate::api::Close;
 use crate::api::data_tests::Bench;
-use crate::api::service::Handled;
 use crate::engine::SortedSet;
 use crate::wire::Api;
 use crate::wire::guard::tests::sample;
@@ -24,8 +23,8 @@ where
     for version in api.versions().lowest..=api.versions().highest.min(R::VERSIONS.max) {
         let call = bench.call(api, version, sample(api, version));
         let reply = refused(&bench.ctx(), &call, CODE);
-        let Ok(Some(Handled::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
-        let mut body = bytes::Bytes::from(pieces.concat());
+        let Ok(Some(reply)) = reply else { panic!("{api} {version}: {reply:?}") };
+        let mut body = reply.to_body().unwrap();
         let response = R::Response::decode(&mut body, version).unwrap();
         assert!(body.is_empty(), "{api} {version}: {} bytes too many", body.len());
         let actual = format!("{response:?}");

@@ -66,14 +66,13 @@ macro_rules! all {
 #[expect(clippy::too_many_lines, reason = "a table: one row for each request")]
 pub(super) fn needs(api: Api) -> RequiredRights {
     match api {
-        Api::Produce => each(of!(ProduceRequest, |may, request| {
-            produce::authorize(may, &request)?;
-            let catalog = may.ctx.broker.catalog();
-            request
-                .topic_data
-                .iter()
-                .try_for_each(|topic| produce::named(may.call, topic).authorize(&catalog, may, Write))
-        })),
+        Api::Produce => each(|may| {
+            let (body, catalog) = (may.call.body(), may.ctx.broker.catalog());
+            let request = produce::read(may.call, &body)?;
+            let mut topics = request.topics.iter().map(|topic| produce::named(may.call, topic));
+            Ok(produce::authorize(may, &request)
+                .and_then(|()| topics.try_for_each(|topic| topic.authorize(&catalog, may, Write))))
+        }),
         Api::Fetch => each(all!(FetchRequest.topics, |may, topic| {
             Named::of(may.call, &topic.topic, topic.topic_id).authorize(&may.ctx.broker.catalog(), may, Read)
         })),

@@ -2,6 +2,7 @@
 
 use bytes::{Buf, Bytes};
 
+use super::marker::MARKER_BYTES;
 use super::{HEADER_BYTES, patch, stamp_log_append_time};
 use crate::engine::Offset;
 
@@ -9,7 +10,24 @@ use crate::engine::Offset;
 #[derive(Debug, Clone)]
 pub struct AssignedBatch {
     head: [u8; HEADER_BYTES],
-    records: Bytes,
+    records: Records,
+}
+
+#[derive(Debug, Clone)]
+enum Records {
+    Shared(Bytes),
+    /// A marker's record is too short to be worth an allocation.
+    Marker([u8; MARKER_BYTES - HEADER_BYTES]),
+}
+
+impl Records {
+    #[inline]
+    fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Shared(bytes) => bytes,
+            Self::Marker(bytes) => bytes,
+        }
+    }
 }
 
 impl AssignedBatch {
@@ -18,18 +36,28 @@ impl AssignedBatch {
         let mut head = batch.first_chunk().copied().unwrap_or([0; HEADER_BYTES]);
         patch(&mut head, base_offset, leader_epoch);
         batch.advance(batch.len().min(HEADER_BYTES));
-        Self { head, records: batch }
+        Self { head, records: Records::Shared(batch) }
+    }
+
+    /// The marker has its offset and leader epoch already.
+    pub fn marker(marker: &[u8; MARKER_BYTES]) -> Self {
+        let (mut head, mut record, mut from) = ([0; _], [0; _], marker.as_slice());
+        from.copy_to_slice(&mut head);
+        from.copy_to_slice(&mut record);
+        Self { head, records: Records::Marker(record) }
     }
 
     /// Returns the size of all these batches.
     pub fn size_of(batches: &[Self]) -> usize {
-        batches.iter().fold(0, |sum: usize, batch| sum.saturating_add(HEADER_BYTES).saturating_add(batch.records.len()))
+        batches
+            .iter()
+            .fold(0, |sum: usize, batch| sum.saturating_add(HEADER_BYTES).saturating_add(batch.records.bytes().len()))
     }
 
     /// Applies [`stamp_log_append_time`].
     #[must_use]
     pub fn stamped(mut self, wall_ms: i64) -> Self {
-        stamp_log_append_time(&mut self.head, &self.records, wall_ms);
+        stamp_log_append_time(&mut self.head, self.records.bytes(), wall_ms);
         self
     }
 }
@@ -48,6 +76,6 @@ impl<B: AsRef<[u8]>> Pieces for B {
 
 impl Pieces for AssignedBatch {
     fn pieces(&self) -> [&[u8]; 2] {
-        [&self.head, &self.records]
+        [&self.head, self.records.bytes()]
     }
 }

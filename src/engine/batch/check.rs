@@ -258,6 +258,7 @@ struct Findings {
 
 impl Findings {
     /// A batch can contain a billion bad records, so messages are built only for those that are listed.
+    #[cold]
     fn add(&mut self, index: i32, refusal: Refusal, message: impl FnOnce() -> String) {
         // INVALID_TIMESTAMP takes priority over other record errors (T-340a).
         self.worst = match self.worst {
@@ -284,6 +285,7 @@ impl Findings {
     }
 }
 
+#[inline(always)]
 fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result<Findings, RecordsError> {
     let mut findings = Findings { max_timestamp: NO_TIMESTAMP, worst: None, bad: Vec::new() };
     for index in 0..header.count {
@@ -302,7 +304,7 @@ fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result
 }
 
 /// Checks the key (T-338) and the timestamp (T-339).
-#[inline]
+#[inline(always)]
 fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findings) {
     if rules.keys == Keys::Needed && record.key == Field::Null {
         findings.add(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());

@@ -86,7 +86,7 @@ const NO_HEADER: Header = Header {
 };
 
 /// Reads one record and checks it against its declared sizes (T-336).
-#[inline]
+#[inline(always)]
 pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Result<Record, RecordsError> {
     let size = usize::try_from(varint(source)?).map_err(|_| RecordsError::Record)?;
     let start = source.taken();
@@ -112,7 +112,7 @@ pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Res
 }
 
 /// Skips a length-prefixed field.
-#[inline]
+#[inline(always)]
 fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<Field, RecordsError> {
     match varint(source)? {
         -1 => Ok(Field::Null),
@@ -128,29 +128,31 @@ fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<Field, Reco
 }
 
 /// Reads a zigzag-encoded 32-bit integer.
-#[inline]
+#[inline(always)]
 pub(super) fn varint<S: ByteSource>(source: &mut S) -> Result<i32, RecordsError> {
-    let mut value = 0_u32;
-    for shift in [0, 7, 14, 21, 28] {
+    let (mut value, mut shift) = (0_u32, 0_u32);
+    while shift < u32::BITS {
         let byte = source.byte()?;
         value |= u32::from(byte & 0x7f).wrapping_shl(shift);
         if byte & 0x80 == 0 {
             return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
         }
+        shift = shift.wrapping_add(7);
     }
     Err(RecordsError::Record)
 }
 
 /// Reads a zigzag-encoded 64-bit integer.
-#[inline]
+#[inline(always)]
 pub(super) fn varlong<S: ByteSource>(source: &mut S) -> Result<i64, RecordsError> {
-    let mut value = 0_u64;
-    for shift in [0, 7, 14, 21, 28, 35, 42, 49, 56, 63] {
+    let (mut value, mut shift) = (0_u64, 0_u32);
+    while shift < u64::BITS {
         let byte = source.byte()?;
         value |= u64::from(byte & 0x7f).wrapping_shl(shift);
         if byte & 0x80 == 0 {
             return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
         }
+        shift = shift.wrapping_add(7);
     }
     Err(RecordsError::Record)
 }

@@ -22,6 +22,7 @@ pub mod share_groups;
 mod share_ranges;
 mod share_wakeups;
 mod subscriptions;
+mod timers;
 pub mod topics;
 pub mod transactions;
 
@@ -34,12 +35,14 @@ use crate::engine::group::{AnyGroup, GroupOverrides};
 use crate::engine::layered::{Layered, RowChange};
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
-use crate::engine::{GroupId, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
 use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
 use share_wakeups::Wakeups;
+pub use timers::Timer;
+use timers::Timers;
 
 /// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
 pub const PRODUCER_ID_BLOCK: i64 = 1_000;
@@ -71,7 +74,8 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | The memory that the state takes | [`memory`] |
 /// | Expiry of ids and offsets | `expiry` |
 /// | Startup | [`recover`] |
-/// | Commit and discard, limits, timers | this file |
+/// | Deadlines | `timers` |
+/// | Commit and discard, limits | this file |
 #[derive(Debug, Default)]
 pub struct CoordinatorState {
     pub(crate) txns: Layered<TransactionalId, Txn>,
@@ -115,37 +119,6 @@ pub struct CoordinatorState {
     first_order_of_run: u64,
     rows: Rows,
     timers: Timers,
-}
-
-#[derive(Debug, Default)]
-struct Timers {
-    deadlines: SortedSet<(i64, Timer)>,
-    deadline_of: SortedMap<Timer, i64>,
-}
-
-impl Timers {
-    fn set(&mut self, timer: Timer, at: Option<i64>) {
-        let before = match at {
-            Some(at) => self.deadline_of.insert(timer.clone(), at),
-            None => self.deadline_of.remove(&timer),
-        };
-        if before != at {
-            before.map(|before| self.deadlines.remove(&(before, timer.clone())));
-            at.map(|at| self.deadlines.insert((at, timer)));
-        }
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Timer {
-    /// The timeout of an open transaction.
-    Txn(TransactionalId),
-    /// The next retry or timeout of a decision's pending markers, by decision id.
-    Markers(u64),
-    /// The earliest deadline of a group.
-    Group(GroupId),
-    /// The earliest record lock of a share group in a partition.
-    Locks(OffsetKey),
 }
 
 /// Limits on what clients can make the coordinator store. 0 means no limit.
@@ -212,17 +185,19 @@ impl CoordinatorState {
         self.admitted = Usage::default();
         self.txns.commit_with(&mut |id, before, txn| {
             self.usage.change_txn(&id, before.as_ref(), txn);
-            self.timers.set(Timer::Txn(id), txn.and_then(Txn::deadline_mono_ms));
+            self.timers.change_txn(&id, before.as_ref(), txn);
         });
-        self.pending_markers.commit_with(&mut |decision_id, before, pending| {
-            let [before, after] = [before.as_ref(), pending].map(|pending| pending?.deadline_mono_ms());
-            if before.or(after).is_some() {
-                self.timers.set(Timer::Markers(decision_id), after);
-            }
+        self.pending_markers.commit_with(&mut |decision_id, _, pending| {
+            self.timers.markers.set(decision_id, pending.and_then(PendingMarkers::deadline_mono_ms));
         });
+        self.update_marker_timers();
         self.share_sessions.commit();
-        self.commit_groups();
-        self.commit_offsets_and_windows();
+        if self.groups.has_changes() || self.group_configs.has_changes() {
+            self.commit_groups();
+        }
+        if self.offsets.has_changes() || self.windows.has_changes() || self.fragments.has_changes() {
+            self.commit_offsets_and_windows();
+        }
         self.owners.commit();
         self.clients.commit();
         self.completing.commit();
@@ -255,7 +230,7 @@ impl CoordinatorState {
             {
                 self.note_for_wakeups(&id, None);
             }
-            self.timers.set(Timer::Group(id), at);
+            self.timers.groups.set(Timer::Group(id), at);
         }
         for RowChange { key: id, before, exists } in self.group_configs.commit_changes() {
             let [old, new] = [before.is_some(), exists].map(|exists| if exists { group_bytes(&id, 0) } else { 0 });
@@ -278,7 +253,7 @@ impl CoordinatorState {
             self.note_for_wakeups(&key.0, Some(key.1));
             added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
             let at = self.windows.get(&key).and_then(Window::deadline);
-            self.timers.set(Timer::Locks(key), at);
+            self.timers.groups.set(Timer::Locks(key), at);
         }
         for key in added_or_removed {
             if self.offsets.get(&key).is_some() || self.windows.get(&key).is_some() {
@@ -338,26 +313,6 @@ impl CoordinatorState {
             return Err(Refusal::PolicyViolation);
         }
         Ok(())
-    }
-
-    /// Returns the earliest deadline of all timers.
-    pub fn deadline_mono_ms(&self) -> Option<i64> {
-        self.timers.deadlines.first().map(|(at, _)| *at)
-    }
-
-    /// Returns the expired timers without clearing them. A timer stays due until its state changes.
-    pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
-        let due = self.timers.deadlines.iter().take_while(|(at, _)| *at <= now_mono_ms);
-        due.map(|(_, timer)| timer.clone()).collect()
-    }
-
-    /// Reschedules a timer whose step could not be stored. A later change of its state overrides this.
-    pub fn postpone(&mut self, timer: Timer, at_mono_ms: i64) {
-        self.timers.set(timer, Some(at_mono_ms));
-    }
-
-    pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
-        self.timers.deadline_of.get(timer).copied()
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use super::CoordinatorState;
 use super::clients::LastClient;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
-use super::{CoordinatorState, Timer};
 use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::client_metrics::Subscription;
@@ -125,7 +125,7 @@ impl CoordinatorState {
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
             ongoing.since_mono_ms = now.mono_ms;
             self.advance_order_past(ongoing.number);
-            self.timers.set(Timer::Txn(id.clone()), txn.deadline_mono_ms());
+            self.timers.change_txn(id, None, Some(txn));
         }
         self.txns = txns.into_iter().collect();
     }

@@ -153,7 +153,7 @@ impl Rows {
     pub fn clear(&mut self) {
         if !self.is_empty() {
             self.unstaged.clear();
-            self.changes.drain().for_each(drop);
+            self.changes.drain(|_, _| {});
         }
     }
 }

@@ -104,7 +104,7 @@ impl Bench {
     fn add(&mut self, id: &str, producer: Producer, parts: &[PartitionId], groups: &[&str]) -> u64 {
         let id = TransactionalId::from(id);
         let claimed = TxnClaim { id: &id, producer };
-        let parts = Addition::Parts(parts.iter().copied().collect());
+        let parts = Addition::of_parts(parts.iter().copied());
         let mut number = self.coordinator.add_to_txn(claimed, &parts, now(self.ms)).unwrap().number;
         for group in groups {
             let group = Addition::Group((*group).into());
@@ -143,7 +143,7 @@ impl Bench {
     ) -> Option<u64> {
         let decision_id = self
             .coordinator
-            .decide(&id.into(), number, Resolution::classic(outcome, cause), sealed, now(self.ms))
+            .decide(&id.into(), number, Resolution::classic(outcome, cause), &|part| *sealed.get(&part)?, now(self.ms))
             .unwrap();
         self.coordinator.commit();
         decision_id

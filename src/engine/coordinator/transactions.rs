@@ -9,11 +9,13 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::expiry::{Sweep, VISITS_PER_TURN};
 use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
-use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK, Timer};
+use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
 use crate::engine::group::commit_to_unknown;
 use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::end::{
@@ -34,7 +36,7 @@ pub struct AddedPartitions {
     /// Whether this addition is the first of its transaction.
     pub begins: bool,
     /// The partitions that were not in the transaction before.
-    pub parts: Vec<PartitionId>,
+    pub parts: SmallVec<[PartitionId; 4]>,
     /// Those of `parts` that were never in any transaction. Their grants must wait until the partition's
     /// `transactional` flag is on disk, because startup scans only flagged partitions for open transactions.
     pub first_ever: Vec<PartitionId>,
@@ -150,11 +152,13 @@ impl CoordinatorState {
         self.admit_open(id, growth)?;
         let open = next.as_ref().unwrap_or(&txn).ongoing();
         let (number, started_wall_ms) = open.map_or((0, now.wall_ms), |open| (open.number, open.started_wall_ms));
-        let parts: Vec<PartitionId> = match addition {
-            Addition::Parts(parts) => parts.iter().copied().filter(is_new).collect(),
-            Addition::Group(_) => Vec::new(),
-        };
-        let first_ever = parts.iter().copied().filter(|part| self.flag_transactional(*part)).collect();
+        let (mut parts, mut first_ever) = (SmallVec::new(), Vec::new());
+        for part in addition.parts().copied().filter(is_new) {
+            parts.push(part);
+            if self.flag_transactional(part) {
+                first_ever.push(part);
+            }
+        }
         if let Some(next) = next {
             self.replace_txn(id, Some(txn.producer.id), next);
         }
@@ -289,19 +293,18 @@ impl CoordinatorState {
 
     /// Stops the transaction's timer while an abort that fences its producer is in progress.
     pub fn pause_timeout(&mut self, id: &TransactionalId) {
-        self.timers.set(Timer::Txn(id.clone()), None);
+        self.timers.change_txn(id, self.txns.committed(id), None);
     }
 
     /// Restores the original deadline after that abort was abandoned.
     pub fn resume_timeout(&mut self, id: &TransactionalId) {
-        let at = self.txns.get(id).and_then(Txn::deadline_mono_ms);
-        self.timers.set(Timer::Txn(id.clone()), at);
+        self.timers.change_txn(id, None, self.txns.committed(id));
     }
 
     /// Commits or aborts transaction `number` of `id`. Its row, its offsets and its pending markers are stored in one
     /// commit, after which the outcome cannot change.
     ///
-    /// `sealed` has each partition's log end at its seal, or `None` if the partition was deleted. Returns the decision
+    /// `sealed` gives each partition's log end at its seal, or `None` if the partition was deleted. Returns the decision
     /// id, or `None` if there is no marker to write.
     ///
     /// # Errors
@@ -311,7 +314,7 @@ impl CoordinatorState {
         id: &TransactionalId,
         number: u64,
         resolution: Resolution,
-        sealed: &SortedMap<PartitionId, Option<Offset>>,
+        sealed: &dyn Fn(PartitionId) -> Option<Offset>,
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
         let outcome = resolution.outcome;
@@ -335,7 +338,7 @@ impl CoordinatorState {
         let due = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
         let parts: SortedMap<PartitionId, PendingMarker> = (ended.was.parts.iter())
             .filter_map(|part| {
-                let end = sealed.get(part).copied().flatten()?;
+                let end = sealed(*part)?;
                 Some((*part, PendingMarker { sealed_end: end, state: due }))
             })
             .collect();
@@ -380,17 +383,21 @@ impl CoordinatorState {
     /// Records a marker's progress. The state moves only forward, or back to `Due` for a retry. It is not stored, so
     /// every marker is due again after a crash.
     pub fn set_marker_state(&mut self, decision_id: u64, part: PartitionId, state: MarkerState) {
-        let Some(decision) = self.pending_markers.get_mut(decision_id) else { return };
+        let Some(decision) = self.pending_markers.get_mut_unstored(&decision_id) else { return };
         let Some(entry) = decision.parts.get_mut(&part) else { return };
         if entry.state < state || matches!(state, MarkerState::Due { .. }) {
+            if entry.state.has_deadline() || state.has_deadline() {
+                self.timers.moved_markers.insert(decision_id, ());
+            }
             entry.state = state;
         }
     }
 
-    /// See [`PendingMarkers::set_due_requested`].
+    /// See [`PendingMarkers::set_due_requested`]. The decision must be committed.
     pub fn set_due_markers_requested(&mut self, decision_id: u64, now: Now) {
-        if let Some(decision) = self.pending_markers.get_mut(decision_id) {
+        if let Some(decision) = self.pending_markers.get_mut_unstored(&decision_id) {
             decision.set_due_requested(now.mono_ms);
+            self.timers.markers.set(decision_id, decision.deadline_mono_ms());
         }
     }
 
@@ -428,8 +435,10 @@ impl CoordinatorState {
     /// Frees the transactional id and publishes its offsets if every marker is synced or deferred. Returns true if this
     /// call completed the transaction.
     pub fn complete_if_ready(&mut self, decision_id: u64, now: Now) -> bool {
-        let Some(decision) = self.pending_markers.get_mut(decision_id) else { return false };
-        decision.defer_parked(now.mono_ms);
+        let Some(decision) = self.pending_markers.get_mut_unstored(&decision_id) else { return false };
+        if decision.defer_parked(now.mono_ms) {
+            self.timers.moved_markers.insert(decision_id, ());
+        }
         if !decision.is_complete() || self.completing.get(&decision.id) != Some(&decision_id) {
             return false;
         }

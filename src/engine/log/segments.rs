@@ -169,6 +169,7 @@ impl SegmentStats {
     /// Returns the state after appending a batch, and the index entries to write. A batch is indexed if more than
     /// `interval` bytes were appended since the last entry, so the first batch never is.
     #[must_use]
+    #[inline(always)]
     pub fn with(&self, batch: &Header, size: u64, interval: u32) -> (Self, Option<OffsetEntry>, Option<TimeEntry>) {
         let mut next = *self;
         if self.bytes == 0 && batch.max_timestamp >= 0 {

@@ -43,7 +43,7 @@ pub(super) struct RecentBatches([Option<RetainedBatch>; RETAINED_BATCHES]);
 
 impl RecentBatches {
     pub(super) fn push(&mut self, batch: RetainedBatch) {
-        self.0.rotate_right(1);
+        self.0.copy_within(..RETAINED_BATCHES - 1, 1);
         if let Some(first) = self.0.first_mut() {
             *first = Some(batch);
         }

@@ -29,6 +29,11 @@ pub struct SortedMap<K, V> {
     len: usize,
 }
 
+/// A map keeps room for this many entries, so that one which fills and empties all the time does not allocate each time.
+const KEPT_ENTRIES: usize = 16;
+/// Up to this many plain keys are compared in turn, which takes fewer steps than a binary search.
+const SCANNED_ENTRIES: usize = 8;
+
 /// Where an entry is, or would be inserted. The last chunk has the number `earlier.len()`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
@@ -72,11 +77,13 @@ impl<K, V> SortedMap<K, V> {
         self.release_memory();
     }
 
-    /// Removes all entries, in order. It keeps the room of one chunk.
-    pub fn drain(&mut self) -> impl Iterator<Item = (K, V)> {
+    /// Removes all entries and passes them to `each`, in order. It keeps the room of one chunk.
+    pub fn drain(&mut self, mut each: impl FnMut(K, V)) {
         self.len = 0;
-        let (mut earlier, mut last) = (mem::take(&mut self.earlier).into_iter().flatten(), self.last.drain(..));
-        std::iter::from_fn(move || earlier.next().or_else(|| last.next()))
+        for chunk in self.earlier.iter_mut().chain([&mut self.last]) {
+            chunk.drain(..).for_each(|(key, value)| each(key, value));
+        }
+        self.earlier.clear();
     }
 
     pub fn iter(&self) -> Iter<'_, K, V> {
@@ -168,13 +175,14 @@ impl<K, V> SortedMap<K, V> {
         &mut self.chunk_mut(position.chunk)[position.at].1
     }
 
-    #[inline(never)]
+    /// This is part of each caller, because a call would copy the entry once more.
+    #[inline(always)]
     fn insert_at(&mut self, mut position: Position, entry: (K, V)) -> &mut V {
         let chunk = self.chunk(position.chunk);
         if chunk.len() == chunk.capacity().min(Self::CHUNK) {
             position = self.make_room(position);
         }
-        self.len += 1;
+        self.len = self.len.wrapping_add(1);
         let chunk = self.chunk_mut(position.chunk);
         chunk.insert(position.at, entry);
         &mut chunk[position.at].1
@@ -183,6 +191,10 @@ impl<K, V> SortedMap<K, V> {
     /// Returns where the position is afterwards.
     #[inline(never)]
     fn make_room(&mut self, mut position: Position) -> Position {
+        if self.chunk(position.chunk).is_empty() {
+            *self.chunk_mut(position.chunk) = Vec::with_capacity(4);
+            return position;
+        }
         if self.chunk(position.chunk).len() == Self::CHUNK {
             position = self.split_chunk(position);
         }
@@ -203,20 +215,47 @@ impl<K, V> SortedMap<K, V> {
         position.at.checked_sub(kept).map_or(position, |at| Position { chunk: position.chunk + 1, at })
     }
 
+    /// Adds an entry whose key is the greatest.
     #[inline(never)]
-    fn remove_at(&mut self, position: Position) -> (K, V) {
-        let entry = self.chunk_mut(position.chunk).remove(position.at);
-        self.len -= 1;
-        if self.earlier.get(position.chunk).is_some_and(Vec::is_empty) {
-            self.earlier.remove(position.chunk);
+    fn push(&mut self, entry: (K, V)) {
+        if self.last.len() == self.last.capacity().min(Self::CHUNK) {
+            self.make_room(self.end());
         }
-        self.release_memory();
+        self.len = self.len.wrapping_add(1);
+        self.last.push(entry);
+    }
+
+    #[inline(always)]
+    fn remove_at(&mut self, position: Position) -> (K, V) {
+        let chunk = self.chunk_mut(position.chunk);
+        let entry = chunk.remove(position.at);
+        self.len = self.len.wrapping_sub(1);
+        if self.may_be_sparse() {
+            self.pack_after_removal(position.chunk);
+        }
         entry
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn pack_after_removal(&mut self, chunk: usize) {
+        if self.earlier.get(chunk).is_some_and(Vec::is_empty) {
+            self.earlier.remove(chunk);
+        }
+        self.pack_if_sparse();
+    }
+
+    fn may_be_sparse(&self) -> bool {
+        !self.earlier.is_empty() || self.is_last_oversized()
+    }
+
+    fn is_last_oversized(&self) -> bool {
+        self.last.capacity() > KEPT_ENTRIES && self.last.capacity() / 4 > self.len
     }
 
     /// Packs a map that has become sparse. That happens only after removals in proportion to its size.
     fn release_memory(&mut self) {
-        if !self.earlier.is_empty() || self.last.capacity() > 4 * self.len.max(2) {
+        if self.may_be_sparse() {
             self.pack_if_sparse();
         }
     }
@@ -224,10 +263,9 @@ impl<K, V> SortedMap<K, V> {
     #[inline(never)]
     fn pack_if_sparse(&mut self) {
         let has_sparse_chunks = (self.len - self.last.len()) * 5 < self.earlier.len() * Self::CHUNK * 2;
-        let is_oversized = self.last.capacity() > 4 * self.len.max(2);
-        if has_sparse_chunks || is_oversized {
+        if has_sparse_chunks || self.is_last_oversized() {
             for entry in mem::take(self) {
-                self.insert_at(self.end(), entry);
+                self.push(entry);
             }
         }
     }
@@ -249,27 +287,53 @@ impl<K, V> SortedMap<K, V> {
 
 impl<K: Ord, V> SortedMap<K, V> {
     /// Returns the position of the key, or as the error, the one at which it belongs.
-    #[inline(never)]
+    #[inline]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Position, Position>
     where
         K: Borrow<Q>,
     {
-        let (mut chunk, mut entries) = (0, &self.last);
-        if !self.earlier.is_empty() {
-            chunk = self.find_chunk(key);
-            entries = self.chunk(chunk);
-        }
-        let (mut at, mut rest) = (0_usize, entries.as_slice());
-        while let (lower, [(middle, _), upper @ ..]) = rest.split_at(rest.len() / 2) {
-            match middle.borrow().cmp(key) {
-                Ordering::Less => (at, rest) = (at.wrapping_add(lower.len()).wrapping_add(1), upper),
-                Ordering::Equal => return Ok(Position { chunk, at: at.wrapping_add(lower.len()) }),
-                Ordering::Greater => rest = lower,
-            }
-        }
-        Err(Position { chunk, at })
+        let (chunk, entries) = self.chunk_of(key);
+        Self::search(entries, key).map(|at| Position { chunk, at }).map_err(|at| Position { chunk, at })
     }
 
+    #[inline]
+    fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> (usize, &[(K, V)])
+    where
+        K: Borrow<Q>,
+    {
+        if self.earlier.is_empty() {
+            return (0, &self.last);
+        }
+        let chunk = self.find_chunk(key);
+        (chunk, self.chunk(chunk))
+    }
+
+    #[inline(never)]
+    fn search<Q: Ord + ?Sized>(entries: &[(K, V)], key: &Q) -> Result<usize, usize>
+    where
+        K: Borrow<Q>,
+    {
+        // A key that owns memory is costly to compare, so its search ends at the first match.
+        if const { mem::needs_drop::<K>() } {
+            let (mut low, mut high) = (0, entries.len());
+            while low < high {
+                let middle = low.wrapping_add(high) / 2;
+                match entries[middle].0.borrow().cmp(key) {
+                    Ordering::Less => low = middle.wrapping_add(1),
+                    Ordering::Equal => return Ok(middle),
+                    Ordering::Greater => high = middle,
+                }
+            }
+            return Err(low);
+        }
+        if entries.len() > SCANNED_ENTRIES {
+            return entries.binary_search_by(|(known, _)| known.borrow().cmp(key));
+        }
+        let at = entries.iter().position(|(known, _)| known.borrow() >= key).ok_or(entries.len())?;
+        if entries[at].0.borrow() == key { Ok(at) } else { Err(at) }
+    }
+
+    #[cold]
     #[inline(never)]
     fn find_chunk<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
@@ -290,8 +354,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let position = self.find(key).ok()?;
-        let (key, value) = &self.chunk(position.chunk)[position.at];
+        let (_, entries) = self.chunk_of(key);
+        let (key, value) = entries.get(Self::search(entries, key).ok()?)?;
         Some((key, value))
     }
 
@@ -316,6 +380,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).is_ok()
     }
 
+    #[inline(never)]
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
             Ok(position) => Some(mem::replace(self.value_mut(position), value)),
@@ -329,12 +394,13 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Inserts without a search if the key is the greatest, as it is when sorted entries are loaded.
     pub(super) fn put(&mut self, key: K, value: V) {
         if self.last.last().map_or(self.len == 0, |(greatest, _)| *greatest < key) {
-            self.insert_at(self.end(), (key, value));
+            self.push((key, value));
         } else {
             self.insert(key, value);
         }
     }
 
+    #[inline(never)]
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -402,6 +468,7 @@ impl<'a, K, V> Vacant<'a, K, V> {
         &self.key
     }
 
+    #[inline(never)]
     pub fn insert(self, value: V) -> &'a mut V {
         self.map.insert_at(self.position, (self.key, value))
     }

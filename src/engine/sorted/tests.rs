@@ -86,7 +86,10 @@ fn apply(ours: &mut SortedMap<u16, Value>, theirs: &mut BTreeMap<u16, Value>, ch
             ours.clear();
             theirs.clear();
         }
-        Change::Drain => assert!(ours.drain().eq(std::mem::take(theirs))),
+        Change::Drain => {
+            ours.drain(|key, value| assert_eq!(Some((key, value)), theirs.pop_first()));
+            assert!(theirs.is_empty());
+        }
         Change::Clone => *ours = ours.clone(),
     }
 }

@@ -190,6 +190,14 @@ impl MarkerState {
         }
     }
 
+    /// See [`PendingMarkers::deadline_mono_ms`].
+    pub fn has_deadline(self) -> bool {
+        match self {
+            Self::Due { .. } | Self::Parked => true,
+            Self::Requested { .. } | Self::Deferred | Self::Synced => false,
+        }
+    }
+
     fn is_due(self, now_mono_ms: i64) -> bool {
         matches!(self, Self::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms)
     }
@@ -206,12 +214,14 @@ impl PendingMarkers {
         now.ms_since(self.decided_wall_ms, self.since_mono_ms)
     }
 
-    /// Defers the parked markers once their timeout has passed.
-    pub fn defer_parked(&mut self, now_mono_ms: i64) {
-        if now_mono_ms >= self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS) {
+    /// Defers the parked markers once their timeout has passed, and returns whether it has.
+    pub fn defer_parked(&mut self, now_mono_ms: i64) -> bool {
+        let has_passed = now_mono_ms >= self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS);
+        if has_passed {
             let parked = self.parts.values_mut().filter(|part| part.state == MarkerState::Parked);
             parked.for_each(|part| part.state = MarkerState::Deferred);
         }
+        has_passed
     }
 
     /// Whether every marker is on disk or deferred, so that the producer may begin its next transaction.

@@ -95,18 +95,22 @@ pub struct TxnClaim<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addition {
     /// AddPartitionsToTxn.
-    Parts(SortedSet<PartitionId>),
+    Parts(Arc<SortedSet<PartitionId>>),
     /// AddOffsetsToTxn.
     Group(GroupId),
 }
 
 impl Addition {
-    pub fn parts(&self) -> impl Iterator<Item = &PartitionId> {
-        let parts = match self {
-            Self::Parts(parts) => Some(parts),
-            Self::Group(_) => None,
-        };
-        parts.into_iter().flatten()
+    pub fn of_parts(parts: impl IntoIterator<Item = PartitionId>) -> Self {
+        Self::Parts(Arc::new(parts.into_iter().collect()))
+    }
+
+    pub fn parts(&self) -> impl ExactSizeIterator<Item = &PartitionId> {
+        static NONE: SortedSet<PartitionId> = SortedSet::new();
+        match self {
+            Self::Parts(parts) => parts.iter(),
+            Self::Group(_) => NONE.iter(),
+        }
     }
 }
 
@@ -157,6 +161,10 @@ impl Txn {
         self.check_producer(claimed)?;
         let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| Ongoing::new(number, now));
         let grew = match addition {
+            Addition::Parts(parts) if ongoing.parts.is_empty() => {
+                ongoing.parts = Arc::clone(parts);
+                !parts.is_empty()
+            }
             Addition::Parts(parts) if parts.is_subset(&ongoing.parts) => false,
             Addition::Parts(parts) => {
                 Arc::make_mut(&mut ongoing.parts).extend(parts.iter().copied());

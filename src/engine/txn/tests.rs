@@ -135,7 +135,7 @@ fn epochs_that_an_application_sees() {
                     id = Some(next);
                 }
                 Begin => {
-                    let addition = Addition::Parts(SortedSet::from([PartitionId(1)]));
+                    let addition = Addition::of_parts([PartitionId(1)]);
                     id = id.unwrap().add(holder.unwrap(), &addition, 9, now(0)).unwrap();
                 }
                 Commit => {
@@ -189,7 +189,7 @@ fn pairs_and_timeouts_of_a_request() {
 
 #[test]
 fn adding_to_a_transaction() {
-    let parts = |parts: &[i64]| Addition::Parts(parts.iter().copied().map(PartitionId).collect());
+    let parts = |parts: &[i64]| Addition::of_parts(parts.iter().copied().map(PartitionId));
     let open = txn(3, -1, TxnState::Ongoing(ongoing(&[1, 2], &["g"])));
     let owners: &[(&str, Producer, Refusal)] = &[
         ("T-212 row 5", Producer { id: P + 1, epoch: 3 }, Refusal::InvalidProducerIdMapping),

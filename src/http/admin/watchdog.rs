@@ -160,7 +160,7 @@ mod tests {
         let part = broker.catalog().part_id("t", 0).unwrap();
         let id = TransactionalId::from("id");
         let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();
-        broker.add_to_txn(id.clone(), producer, Addition::Parts([part].into()), None).await.unwrap();
+        broker.add_to_txn(id.clone(), producer, Addition::of_parts([part]), None).await.unwrap();
         broker.produce(part, batch(producer, &id), || true).await.unwrap();
     }
 

@@ -1,7 +1,8 @@
 //! Passes validated batches to their partitions, in the order in which their connection sent them.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
+use std::task::{Poll, ready};
 
 use bytes::Bytes;
 
@@ -12,8 +13,9 @@ use crate::engine::partition::TxnProtocol;
 use crate::engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
 use crate::metrics::Verified;
 use crate::runtime::events::sequence_error;
-use crate::runtime::futures::{join_all, noting_wait};
+use crate::runtime::futures::{join_unpinned, noting_wait};
 use crate::runtime::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
+use crate::runtime::pending_replies::PendingReply;
 use crate::store::space::SpaceLevel;
 
 /// One validated batch to store.
@@ -40,29 +42,37 @@ pub struct AppendRefusal {
 /// How many times a Produce asks the coordinator for its grant before the client is told to retry.
 const MAX_VERIFICATIONS: u32 = 3;
 
+/// Where a batch is on its way. Only one that lacks its grant needs an allocation.
+enum Storing<'a> {
+    Appending(PendingReply<'a>),
+    Verifying(Pin<Box<dyn Future<Output = Result<Produced, AppendRefusal>> + Send + 'a>>),
+    DiskLow,
+}
+
 impl Broker {
     /// Stores the batches of one request after those of the connection's earlier requests.
     /// Requests must be polled for the first time in the order in which they arrived.
     ///
     /// `prepare` runs when the earlier batches are in their mailboxes, and is told whether the request had to queue for
-    /// that. It returns a future for each batch, which calls [`produce`](Self::produce) before it waits. `prepare` itself
+    /// that. It returns a future for each batch, which comes from [`produce`](Self::produce). `prepare` itself
     /// may wait only if `may_wait` is set, and the connection's later requests then queue behind this one.
-    pub async fn produce_in_order<Prepared, Stored, E>(
+    pub async fn produce_in_order<Prepared, All, Stored, E>(
         &self,
         connection: u64,
         may_wait: bool,
         prepare: impl FnOnce(bool) -> Prepared,
     ) -> Result<Vec<Stored::Output>, E>
     where
-        Prepared: Future<Output = Result<Vec<Stored>, E>>,
-        Stored: Future,
+        Prepared: Future<Output = Result<All, E>>,
+        All: Iterator<Item = Stored>,
+        Stored: Future + Unpin,
     {
         let position = self.codec_pool.enqueue(connection, may_wait);
         let (mut turn, has_queued) = match &position {
             Some(position) => noting_wait(async { Some(position.turn().await) }).await,
             None => (None, false),
         };
-        let mut stored = pin!(join_all(prepare(has_queued).await?));
+        let mut stored = pin!(join_unpinned(prepare(has_queued).await?));
         let stored = poll_fn(|context| {
             let polled = stored.as_mut().poll(context);
             // Every batch is in its mailbox now, so the connection's next request may proceed.
@@ -73,52 +83,65 @@ impl Broker {
     }
 
     /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
-    /// mailbox before the first await, so calls made in order are stored in order. If it has to wait for a grant, which
+    /// mailbox when this returns, so calls made in order are stored in order. If it has to wait for a grant, which
     /// may be that of the next transaction, it is stored only if `is_wanted` holds afterwards.
     ///
     /// # Errors
     /// T-352 to T-385. `engine/partition/produce.rs` lists the causes of each error. INVALID_TXN_STATE usually means
     /// that the partition is not in an open transaction of the producer: the partition finds no grant,
     /// `verify_partition` asks the coordinator, and the coordinator refuses.
-    pub async fn produce(
+    pub fn produce<'a>(
+        &'a self,
+        part: PartitionId,
+        batch: Batch,
+        is_wanted: impl Fn() -> bool + Copy + Send + Unpin + 'a,
+    ) -> impl Future<Output = Result<Produced, AppendRefusal>> + Unpin + 'a {
+        let mut storing = if self.is_disk_low() {
+            self.report_missed(part, &batch.header);
+            Storing::DiskLow
+        } else {
+            Storing::Appending(self.append(part, &batch))
+        };
+        poll_fn(move |context| {
+            loop {
+                storing = match &mut storing {
+                    Storing::Appending(reply) => match appended(ready!(Pin::new(reply).poll(context)))? {
+                        Some(produced) => return Poll::Ready(Ok(produced)),
+                        None => Storing::Verifying(Box::pin(self.verify_and_append(part, batch.clone(), is_wanted))),
+                    },
+                    Storing::Verifying(rest) => return rest.as_mut().poll(context),
+                    Storing::DiskLow => return Poll::Ready(Err(refused(Refusal::KafkaStorageError))),
+                };
+            }
+        })
+    }
+
+    async fn verify_and_append(
         &self,
         part: PartitionId,
         batch: Batch,
         is_wanted: impl Fn() -> bool,
     ) -> Result<Produced, AppendRefusal> {
-        if self.is_disk_low() {
-            self.report_missed(part, &batch.header);
-            return Err(AppendRefusal { refusal: Refusal::KafkaStorageError, log_start: None });
-        }
         for _ in 0..MAX_VERIFICATIONS {
-            match self.append(part, &batch).await? {
-                Some(produced) => return Ok(produced),
-                None => self.verify_partition(part, &batch).await?,
-            }
+            self.verify_partition(part, &batch).await?;
             if !is_wanted() {
-                return Err(AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None });
+                return Err(refused(Refusal::InvalidTxnState));
+            }
+            if let Some(produced) = appended(self.append(part, &batch).await)? {
+                return Ok(produced);
             }
         }
-        Err(AppendRefusal { refusal: Refusal::ConcurrentTransactions, log_start: None })
+        Err(refused(Refusal::ConcurrentTransactions))
     }
 
-    async fn append(&self, part: PartitionId, batch: &Batch) -> Result<Option<Produced>, AppendRefusal> {
+    fn append(&self, part: PartitionId, batch: &Batch) -> PendingReply<'_> {
         let waiting = self.router.pending_replies.register();
         self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch)));
-        let refused = |refusal, log_start| AppendRefusal { refusal, log_start };
-        match waiting.receive().await {
-            None => Err(refused(Refusal::NotLeaderOrFollower, None)),
-            Some(Reply::Produced(produced)) => Ok(Some(produced)),
-            Some(Reply::Unverified) => Ok(None),
-            Some(Reply::RefusedAt(refusal, log_start)) => Err(refused(refusal, Some(log_start))),
-            Some(Reply::Refused(refusal)) => Err(refused(refusal, None)),
-            Some(_) => Err(refused(unexpected_reply(), None)),
-        }
+        waiting
     }
 
     /// Asks the coordinator about a batch that has no grant. It sends the grant again or gives the refusal (T-373).
     async fn verify_partition(&self, part: PartitionId, batch: &Batch) -> Result<(), AppendRefusal> {
-        let refused = |refusal| AppendRefusal { refusal, log_start: None };
         let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
             return Err(refused(Refusal::InvalidTxnState));
         };
@@ -145,6 +168,22 @@ impl Broker {
     /// Whether records must be refused to keep disk space for offsets, decisions and markers.
     pub fn is_disk_low(&self) -> bool {
         self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
+    }
+}
+
+fn refused(refusal: Refusal) -> AppendRefusal {
+    AppendRefusal { refusal, log_start: None }
+}
+
+/// `None` means that the partition has no grant for the batch.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other replies belong to other requests")]
+fn appended(reply: Reply) -> Result<Option<Produced>, AppendRefusal> {
+    match reply {
+        Reply::Produced(produced) => Ok(Some(produced)),
+        Reply::Unverified => Ok(None),
+        Reply::RefusedAt(refusal, log_start) => Err(AppendRefusal { refusal, log_start: Some(log_start) }),
+        Reply::Refused(refusal) => Err(refused(refusal)),
+        _ => Err(refused(unexpected_reply())),
     }
 }
 

@@ -11,6 +11,9 @@ use crate::runtime::events::{Decision, Event};
 use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::{Outgoing, Reply};
 
+/// The lists of a turn are kept for the next one, unless they have room for more than this.
+const KEPT_EFFECTS: usize = 1_024;
+
 /// The effects of some steps. They are applied only after the steps are stored.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
@@ -93,22 +96,26 @@ pub(super) enum AfterCommit {
 impl Coordinator {
     pub(super) fn apply(
         &mut self,
-        effects: Effects,
+        mut effects: Effects,
         now: Now,
         changes: &mut Option<CatalogChange>,
         turn: &mut CoordinatorTurn,
     ) {
         turn.at_once.reserve(effects.at_once.len() + 2 * effects.step_ends.len());
-        let (mut at_once, mut held) = (effects.at_once.into_iter(), effects.held.into_iter());
-        let (mut actions, mut done) = (effects.after_commit.into_iter(), [0; 3]);
-        for end in effects.step_ends.into_iter().chain([[usize::MAX; 3]]) {
-            turn.at_once.extend(at_once.by_ref().take(end[0] - done[0]));
-            turn.held.extend(held.by_ref().take(end[1] - done[1]));
+        let (mut at_once, mut held) = (effects.at_once.drain(..), effects.held.drain(..));
+        let (mut actions, mut done) = (effects.after_commit.drain(..), [0; 3]);
+        for end in effects.step_ends.drain(..).chain([[usize::MAX; 3]]) {
+            at_once.by_ref().take(end[0] - done[0]).for_each(|outgoing| turn.at_once.push(outgoing));
+            held.by_ref().take(end[1] - done[1]).for_each(|outgoing| turn.held.push(outgoing));
             actions.by_ref().take(end[2] - done[2]).for_each(|action| self.act(action, now, changes, turn));
             done = end;
         }
-        turn.heartbeats.extend(effects.heartbeats);
+        drop((at_once, held, actions));
+        turn.heartbeats.append(&mut effects.heartbeats);
         turn.concerns_groups |= effects.concerns_groups;
+        if effects.at_once.capacity() + effects.held.capacity() + effects.after_commit.capacity() <= KEPT_EFFECTS {
+            self.spare_effects = effects;
+        }
     }
 
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {

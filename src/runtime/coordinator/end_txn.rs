@@ -30,25 +30,24 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step};
-use crate::engine::coordinator::Timer;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
-use crate::engine::txn::{Addition, Txn, TxnClaim};
-use crate::engine::{
-    Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId,
-};
+use crate::engine::txn::{Addition, Ongoing, Txn, TxnClaim};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::FencingReason;
 use crate::runtime::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
 use crate::runtime::faults::CoordinatorFault;
 use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::{
-    Command, CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
+    Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
 };
 
 // ---- 1. Validate ----
@@ -77,13 +76,11 @@ impl Coordinator {
         let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
         match self.state.check_end(claimed, outcome, resolution.protocol) {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
-            Ok((EndCheck::AbortEmpty, _)) => {
-                match self.add(command, claimed, &Addition::Parts(SortedSet::new()), now, effects) {
-                    Ok(begun) => self.request_end(id, begun.number, request(), effects),
-                    Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
-                }
-            }
-            Ok((EndCheck::Repeated, _)) => effects.reply(to, success(command, self.producer_of(id))),
+            Ok((EndCheck::AbortEmpty, _)) => match self.add(command, claimed, &Addition::of_parts([]), now, effects) {
+                Ok(begun) => self.request_end(id, begun.number, request(), effects),
+                Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+            },
+            Ok((EndCheck::Repeated, _)) => effects.reply(to, success(command, || self.producer_of(id))),
             Ok((EndCheck::InProgress { same: true }, _)) => {
                 let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
                 let on_completion = OnCompletion::Succeed { outcome, command: command.clone() };
@@ -134,9 +131,17 @@ impl Coordinator {
     /// Whether the id's transaction is being sealed, has pending markers, or has an end request from earlier in this
     /// turn.
     pub(super) fn is_ending(&self, id: &TransactionalId) -> bool {
-        let open = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number);
-        let is_sealing = self.endings.get(id).is_some_and(|ending| Some(ending.number) == open);
-        is_sealing || open.is_some_and(|number| self.ending_this_turn.contains(&number)) || self.state.is_completing(id)
+        self.is_sealing(id) || self.state.is_completing(id)
+    }
+
+    /// Like [`is_ending`](Self::is_ending), but only up to the decision.
+    fn is_sealing(&self, id: &TransactionalId) -> bool {
+        let is_sealing = |open: &Ongoing| {
+            self.ending_this_turn.contains(&open.number)
+                || self.endings.get(id).is_some_and(|ending| ending.number == open.number)
+        };
+        let is_any = !self.ending_this_turn.is_empty() || self.endings.contains_key(id);
+        is_any && self.state.txns.get(id).and_then(Txn::ongoing).is_some_and(is_sealing)
     }
 
     pub(super) fn is_being_fenced(&self, id: &TransactionalId) -> bool {
@@ -155,7 +160,9 @@ pub(super) struct Ending {
     producer_id: i64,
     seals: SortedMap<PartitionId, SealState>,
     /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
-    requests: Vec<EndRequest>,
+    requests: SmallVec<[EndRequest; 1]>,
+    /// The last turn that was given a `Decide` step.
+    deciding_turn: u64,
     /// When to attempt the decision without a further seal report, for example after a full disk.
     pub(super) retry_mono_ms: Option<i64>,
     tries: u32,
@@ -212,9 +219,18 @@ impl Coordinator {
         }
         let state = if skips_seals { SealState::Durable(Offset::MAX) } else { SealState::Requested };
         let seals = parts.iter().map(|part| (*part, state)).collect();
-        let (requests, requested_mono_ms) = (vec![request], now.mono_ms);
-        let ending =
-            Ending { number, round, producer_id, seals, requests, retry_mono_ms: None, tries: 0, requested_mono_ms };
+        let (requests, requested_mono_ms) = ([request].into(), now.mono_ms);
+        let ending = Ending {
+            number,
+            round,
+            producer_id,
+            seals,
+            requests,
+            deciding_turn: 0,
+            retry_mono_ms: None,
+            tries: 0,
+            requested_mono_ms,
+        };
         self.endings.insert(id.clone(), ending);
         self.decide_soon(id, skips_seals || parts.is_empty(), turn);
     }
@@ -240,7 +256,7 @@ impl Coordinator {
                 self.events.emit(&Event::Sealed { number, part });
             }
         }
-        ending.ready_decision().map(|_| Step::Decide(id))
+        (ending.ready_decision().is_some() && ending.enter_turn(self.turns)).then_some(Step::Decide(id))
     }
 
     /// Drops a seal round whose transaction is no longer open. Its requests are validated again in the next turn.
@@ -282,13 +298,17 @@ impl Ending {
         aborts.min_by_key(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction)
     }
 
-    /// Returns each partition's log end at its seal, or `None` for a deleted partition.
-    fn log_ends(&self) -> SortedMap<PartitionId, Option<Offset>> {
-        let end = |state: &SealState| match state {
+    /// Returns false if the turn has a `Decide` step for this transaction already.
+    pub(super) fn enter_turn(&mut self, turn: u64) -> bool {
+        std::mem::replace(&mut self.deciding_turn, turn) != turn
+    }
+
+    /// Returns a partition's log end at its seal, or `None` if it was deleted.
+    fn log_end(&self, part: PartitionId) -> Option<Offset> {
+        match self.seals.get(&part)? {
             SealState::Requested | SealState::Gone => None,
             SealState::Closed(end) | SealState::Durable(end) => Some(*end),
-        };
-        self.seals.iter().map(|(part, state)| (*part, end(state))).collect()
+        }
     }
 }
 
@@ -298,17 +318,16 @@ impl Coordinator {
     pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
         let Some(ending) = self.endings.get(id) else { return };
         let Some(resolution @ Resolution { outcome, cause, .. }) = ending.ready_decision() else { return };
-        let (number, sealed) = (ending.number, ending.log_ends());
+        let (number, partitions) = (ending.number, ending.seals.len());
         let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
         let txn = self.state.txns.get(id);
         let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
         let before = txn.map(|txn| txn.producer);
-        let Ok(decision_id) = self.state.decide(id, number, resolution, &sealed, now) else {
+        let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
         before.into_iter().for_each(|old| self.record_fencing_abort(id, old, cause, now, effects));
-        let partitions = sealed.len();
         let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms, sealing_ms, now };
         effects.after_commit.push(AfterCommit::Decided {
             id: id.clone(),
@@ -357,17 +376,17 @@ impl Coordinator {
         turn: &mut CoordinatorTurn,
     ) {
         let Decision { number, decision_id, outcome, now, .. } = decision;
-        let ending = self.endings.remove(id);
+        let mut ending = self.endings.remove(id);
         let traced = ending.as_ref().filter(|_| self.events.is_traced(number));
         let named = traced.map(|ending| self.named_partitions(ending)).unwrap_or_default();
         self.events.emit(&Event::Decided { id, decision, named: &named });
-        for request in ending.map(|ending| ending.requests).unwrap_or_default() {
-            let Some((to, command)) = request.caller else { continue };
+        for request in ending.iter_mut().flat_map(|ending| &mut ending.requests) {
+            let Some((to, command)) = request.caller.take() else { continue };
             // Any abort satisfies an operator. A client succeeds only if the decision was its own.
             let requested = request.resolution;
             let same = requested.outcome == outcome && (requested.cause != EndCause::Client || requested == resolution);
             match (same, decision_id) {
-                (true, None) => turn.held.push(Outgoing::Reply(to, success(&command, next))),
+                (true, None) => turn.held.push(Outgoing::Reply(to, success(&command, || next))),
                 (true, Some(_)) => {
                     let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
                     let waiting =
@@ -420,7 +439,7 @@ impl Coordinator {
             .chain(dropped.into_iter().filter_map(|request| request.caller))
             .map(|(to, _)| Outgoing::Reply(to, Reply::Refused(Refusal::NotCoordinator)))
             .collect();
-        ending.requests = kept;
+        ending.requests = kept.into();
         if ending.requests.is_empty() {
             self.state.resume_timeout(id);
             let (producer_id, number) = (ending.producer_id, ending.number);
@@ -446,7 +465,7 @@ const WIDE_PARTITIONS: usize = 128;
 impl Coordinator {
     /// Requests the markers that are due, grouped by partition.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
-        for decision_id in self.state.due(now.mono_ms).into_iter().filter_map(decision_of) {
+        for decision_id in self.state.due_decisions(now.mono_ms).collect::<SmallVec<[u64; 8]>>() {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;
             let send = if is_wide { Outgoing::Bulk } else { Outgoing::Partition };
@@ -458,8 +477,8 @@ impl Coordinator {
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
                     turn.held.push(send(part, message));
                 } else {
-                    turn.bulk.extend(is_wide.then_some(part));
-                    turn.markers.entry(part).or_default().push((decision_id, request));
+                    is_wide.then(|| turn.bulk.insert(part));
+                    turn.markers.entry(part).or_insert_with(|| Vec::with_capacity(4)).push((decision_id, request));
                 }
             }
             self.state.set_due_markers_requested(decision_id, now);
@@ -480,14 +499,14 @@ impl Coordinator {
                 }
             };
             self.state.set_marker_state(*decision_id, part, state);
-            self.progressed.insert(*decision_id);
+            self.progressed.push(*decision_id);
         }
     }
 
     /// Reports the pending markers of deleted partitions as gone. A damaged partition would never report this itself,
     /// because its markers are not requested again.
     pub(super) fn cancel_markers(&self, deleted: &[PartitionId]) -> Vec<Outgoing> {
-        let pending_in = |part: &PartitionId| -> Vec<u64> {
+        let pending_in = |part: &PartitionId| -> DecisionIds {
             let decisions = self.state.pending_decisions().filter(|(_, pending)| pending.parts.contains_key(part));
             decisions.map(|(decision_id, _)| decision_id).collect()
         };
@@ -497,19 +516,12 @@ impl Coordinator {
     }
 }
 
-fn decision_of(timer: Timer) -> Option<u64> {
-    match timer {
-        Timer::Markers(decision_id) => Some(decision_id),
-        Timer::Txn(_) | Timer::Group(_) | Timer::Locks(_) => None,
-    }
-}
-
 // ---- 5. Complete and reply ----
 
 /// EndTxn version 5 returns the producer for the next transaction (T-257).
-fn success(command: &Command, next: Producer) -> Reply {
+fn success(command: &Command, next: impl FnOnce() -> Producer) -> Reply {
     let bumps = matches!(command, Command::EndTxn { protocol: TxnProtocol::EpochPerTransaction, .. });
-    if bumps { Reply::Producer(next) } else { Reply::Done }
+    if bumps { Reply::Producer(next()) } else { Reply::Done }
 }
 
 impl Coordinator {
@@ -520,8 +532,11 @@ impl Coordinator {
     /// *deferred* to the next startup, so that the producer can continue.
     pub(super) fn complete_decisions(&mut self, now: Now, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
         // The timers add the decisions whose parked markers are now due to be deferred.
-        self.progressed.extend(self.state.due(now.mono_ms).into_iter().filter_map(decision_of));
-        for decision_id in std::mem::take(&mut self.progressed) {
+        self.progressed.extend(self.state.due_decisions(now.mono_ms));
+        let mut progressed = std::mem::take(&mut self.progressed);
+        progressed.sort_unstable();
+        progressed.dedup();
+        for decision_id in progressed.drain(..) {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let (id, outcome, all_synced) = (pending.id.clone(), pending.outcome, pending.all_synced());
             let completed = self.state.complete_if_ready(decision_id, now);
@@ -534,9 +549,10 @@ impl Coordinator {
                 self.events.emit(&Event::Finished { decision_id, all_synced, now });
             }
             if all_synced {
-                self.completed.insert(decision_id);
+                self.completed.push(decision_id);
             }
         }
+        self.progressed = progressed;
     }
 
     fn producer_of(&self, id: &TransactionalId) -> Producer {
@@ -563,7 +579,7 @@ impl Coordinator {
                         Reply::Refused(Refusal::KafkaStorageError)
                     } else {
                         // The id's producer cannot change while its markers are pending.
-                        success(&command, self.producer_of(id))
+                        success(&command, || self.producer_of(id))
                     };
                     turn.at_once.push(Outgoing::Reply(waiting.to, reply));
                 }

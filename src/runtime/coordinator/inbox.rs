@@ -65,7 +65,7 @@ fn is_light(message: &CoordinatorMessage) -> bool {
         return matches!(message, CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..));
     };
     matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..))
-        || matches!(&**command, Command::Add { addition, .. } if addition.parts().nth(LIGHT_PARTITIONS).is_none())
+        || matches!(&**command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
         || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
 }
 

@@ -96,6 +96,10 @@ pub struct Coordinator {
     endings: SortedMap<TransactionalId, Ending>,
     /// The numbers of the transactions that a step of this turn has requested to end.
     ending_this_turn: SortedSet<u64>,
+    /// The number of this turn, from 1.
+    turns: u64,
+    /// Empty lists whose memory the next turn uses again.
+    spare_effects: Effects,
     /// The number of seal rounds started so far.
     rounds: u64,
     /// Partitions whose `transactional` flag, or the retirement of whose last marker, is not flushed yet. All their grants
@@ -106,11 +110,11 @@ pub struct Coordinator {
     unretired: SortedSet<(PartitionId, u64)>,
     /// The written markers whose retirement is not stored yet.
     retiring: Vec<(PartitionId, u64)>,
-    waiting: SortedMap<TransactionalId, Vec<WaitingRequest>>,
+    waiting: SortedMap<TransactionalId, SmallVec<[WaitingRequest; 1]>>,
     /// The decisions with marker reports that `complete_decisions` has not checked yet.
-    progressed: SortedSet<u64>,
+    progressed: Vec<u64>,
     /// The decisions whose markers are all on disk. Their rows are removed with a later commit.
-    completed: SortedSet<u64>,
+    completed: Vec<u64>,
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
     disk_full: Option<String>,
@@ -199,11 +203,13 @@ impl Coordinator {
             events,
             endings: SortedMap::new(),
             ending_this_turn: SortedSet::new(),
+            turns: 0,
+            spare_effects: Effects::default(),
             rounds: 0,
             first_unflushed: SortedSet::new(),
             waiting: SortedMap::new(),
-            progressed: SortedSet::new(),
-            completed: SortedSet::new(),
+            progressed: Vec::new(),
+            completed: Vec::new(),
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
             disk_full: None,
@@ -217,9 +223,10 @@ impl Coordinator {
     /// # Errors
     /// After `Broken` or `Damaged` the stored state is unknown. The caller must send no reply and restart the process.
     pub fn turn(&mut self, messages: Vec<CoordinatorMessage>, now: Now) -> Result<CoordinatorTurn, StoreError> {
+        self.turns += 1;
         self.events.log_suppressed(now);
         let (mut turn, written_before) = (CoordinatorTurn::default(), self.store.written());
-        let mut steps = Vec::with_capacity(messages.len());
+        let mut steps = Vec::with_capacity(messages.len() + self.completed.len());
         for message in messages {
             self.accept(message, now, &mut turn, &mut steps);
         }
@@ -230,8 +237,6 @@ impl Coordinator {
         self.complete_decisions(now, &mut turn, &mut steps);
         self.state.commit();
         self.add_due_steps(now, &mut turn, &mut steps);
-        let mut decided = SortedSet::new();
-        steps.retain(|step| !matches!(step, Step::Decide(id) if !decided.insert(id.clone())));
         let access = Arc::clone(self.state.access());
         let effects = self.store_steps(&steps, now)?;
         self.publish_access(&access, &mut turn);
@@ -315,8 +320,9 @@ impl Coordinator {
             }
             CoordinatorMessage::MarkersWritten(part, decision_ids, result) => {
                 self.on_marker_result(part, &decision_ids, result, now);
-                let retired = decision_ids.into_iter().filter(|id| self.state.must_retire_marker(*id, part));
-                self.retiring.extend(retired.map(|decision_id| (part, decision_id)));
+                for &decision_id in decision_ids.iter().filter(|id| self.state.must_retire_marker(**id, part)) {
+                    self.retiring.push((part, decision_id));
+                }
             }
             CoordinatorMessage::Checkpoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
@@ -343,11 +349,11 @@ impl Coordinator {
                 Timer::Locks(key) => steps.push(Step::LockTimer(key)),
             }
         }
-        let retries: Vec<TransactionalId> = (self.endings.iter())
-            .filter(|(_, ending)| ending.retry_mono_ms.is_some_and(|at| at <= now.mono_ms))
-            .map(|(id, _)| id.clone())
-            .collect();
-        steps.extend(retries.into_iter().map(Step::Decide));
+        for (id, ending) in &mut self.endings {
+            if ending.retry_mono_ms.is_some_and(|at| at <= now.mono_ms) && ending.enter_turn(self.turns) {
+                steps.push(Step::Decide(id.clone()));
+            }
+        }
         steps.extend(self.retiring.drain(..).map(|(part, decision_id)| Step::RetireMarker(decision_id, part)));
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
@@ -363,7 +369,7 @@ impl Coordinator {
             // A decision needs a commit anyway.
             if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
                 self.remove_by_mono_ms = None;
-                steps.extend(std::mem::take(&mut self.completed).into_iter().map(Step::RemoveCompleted));
+                steps.extend(self.completed.drain(..).map(Step::RemoveCompleted));
             }
         }
     }
@@ -421,7 +427,7 @@ impl Coordinator {
     }
 
     fn run_all(&mut self, steps: &[Step], now: Now) -> Effects {
-        let mut effects = Effects::default();
+        let mut effects = std::mem::take(&mut self.spare_effects);
         steps.iter().for_each(|step| self.run(step, now, &mut effects));
         effects.concerns_groups = self.state.rows().concern_groups();
         effects
@@ -473,7 +479,7 @@ impl Coordinator {
             Step::Request(to, _) => effects.held.push(Outgoing::Reply(*to, Reply::Refused(Refusal::NotCoordinator))),
             Step::Decide(id) => effects.at_once = self.on_decision_refused(id, now),
             Step::RemoveCompleted(decision_id) => {
-                self.completed.insert(*decision_id);
+                self.completed.push(*decision_id);
             }
             Step::GroupTimer(id) => {
                 self.state.postpone(Timer::Group(id.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));

@@ -78,10 +78,12 @@ impl Coordinator {
                 // Startup looks for open transactions only in partitions that are flagged as transactional. The flag
                 // must therefore be on disk before any grant is sent, even if another request set it. Holding the reply
                 // also keeps a repeated request behind the grants of the first one.
-                let waits = addition.parts().any(|part| self.first_unflushed.contains(part));
+                let waits = !self.first_unflushed.is_empty()
+                    && addition.parts().any(|part| self.first_unflushed.contains(part));
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
-                let parts = granted.parts.into_iter().filter(|part| self.may_grant(*part));
-                outbox.extend(parts.map(|part| grant(claimed, granted.number, granted.started_wall_ms, part)));
+                for part in granted.parts.iter().filter(|part| self.may_grant(**part)) {
+                    outbox.push(grant(claimed, granted.number, granted.started_wall_ms, *part));
+                }
                 outbox.push(Outgoing::Reply(to, Reply::Done));
                 if !granted.first_ever.is_empty() {
                     effects.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(granted.first_ever)));

@@ -85,7 +85,7 @@ impl Harness {
     }
 
     pub(crate) fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
-        let addition = Addition::Parts(parts.iter().copied().collect());
+        let addition = Addition::of_parts(parts.iter().copied());
         self.send(Command::Add { id: id(name), producer, addition, client: None })
     }
 

@@ -162,6 +162,7 @@ impl History {
         }
     }
 
+    #[inline(always)]
     fn report(&self, report: Report) {
         let limit = if matches!(&report, Report::Begun { id, .. } if id.as_str().len() > LONG_NAME_BYTES)
             || matches!(&report, Report::Group { group, .. } if group.as_str().len() > LONG_NAME_BYTES)
@@ -190,7 +191,7 @@ impl History {
     }
 
     fn now_us(&self) -> i64 {
-        i64::try_from(self.clock.latest().as_micros()).unwrap_or(i64::MAX)
+        self.clock.latest_us()
     }
 }
 

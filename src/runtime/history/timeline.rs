@@ -101,7 +101,9 @@ impl Timeline {
 
     pub(super) fn add_part(&mut self, part: PartitionId, added_us: i64) {
         if self.parts.len() < MAX_DETAILED && self.part(part).is_none() {
-            self.parts.reserve_exact(1);
+            if self.parts.len() == self.parts.capacity() {
+                self.parts.reserve_exact(2);
+            }
             self.parts.push(InPartition {
                 part,
                 added_us,

@@ -408,11 +408,11 @@ impl Lifecycle {
         let part = self.part;
         let reply: fn(PartitionId, PartitionMessage) -> Option<Outgoing> = match &mut self.state {
             LifecycleState::Loaded(owner) => {
-                let turn = owner.turn(messages, now)?;
-                if let Some(why) = &turn.damaged {
+                let turn = owner.turn(messages, now);
+                if let Ok(PartitionTurn { damaged: Some(why), .. }) = &turn {
                     self.quarantine(why.clone(), now);
                 }
-                return Ok(turn);
+                return turn;
             }
             LifecycleState::Damaged(..) => reply_damaged,
             LifecycleState::Unloaded(_) => reply_unopened,

@@ -112,7 +112,8 @@ impl PartitionOwner {
         // This process now writes to the files, so a reload must verify them as it would after a crash.
         owner.source.clean = false;
         let end = u64::try_from(owner.engine.log_end()).unwrap_or(0);
-        let waiting = owner.shared.flush_queue.advance(end);
+        let mut waiting = Vec::new();
+        owner.shared.flush_queue.advance(end, &mut waiting);
         debug_assert!(waiting.is_empty(), "an unloaded partition has no waiters");
         Ok(owner)
     }

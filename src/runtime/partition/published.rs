@@ -165,7 +165,8 @@ impl SharedPartition {
             };
             let changed = *now != next;
             *now = next;
-            changed
+            // A reader subscribes before it reads the view, and that read waits for the lock which is held here.
+            changed && self.published.receiver_count() > 0
         });
     }
 

@@ -10,7 +10,6 @@
 
 mod failed_write;
 
-use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS};
@@ -27,7 +26,8 @@ use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::Event;
 use crate::runtime::group_commit::publish_flushed;
 use crate::runtime::messages::{
-    Append, CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState, Sealed,
+    Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState,
+    Sealed,
 };
 use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
@@ -49,7 +49,7 @@ pub(super) struct TurnBuffer {
     /// The replies to send if the write fails.
     pub(super) on_failure: Few<(ReplyTo, Reply)>,
     /// The decisions whose markers are in `batches`, or already in the log.
-    decision_ids: Vec<u64>,
+    decision_ids: DecisionIds,
     /// The sealed grants, each with an offset above all batches of its transaction.
     seals: Few<(Sealed, Offset)>,
     /// The offset after the last marker in `batches`.
@@ -102,12 +102,13 @@ impl PartitionOwner {
                 PartitionMessage::Append(_) | PartitionMessage::WriteMarkers(_) | PartitionMessage::AdminMarker { .. }
             )
         };
+        let mut buffer = TurnBuffer::default();
         if messages.iter().any(writes) {
+            buffer.batches = Vec::with_capacity(messages.len().max(4));
             self.checkpoint_if_due(&mut turn)?;
         }
         self.expire_producers(now);
         self.last_turn = now;
-        let mut buffer = TurnBuffer::default();
         for message in messages {
             self.handle(message, now, &mut buffer, &mut turn)?;
             self.producers.set(self.engine.producer_count());
@@ -134,7 +135,7 @@ impl PartitionOwner {
         // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
         if let Some(flush) = turn.sync.take() {
             flush.job.run()?;
-            turn.at_once.extend(publish_flushed(&self.shared, flush.view));
+            publish_flushed(&self.shared, flush.view, &mut turn.at_once);
         }
         Ok(turn)
     }
@@ -237,7 +238,9 @@ impl PartitionOwner {
             Ok(Admission::Append { base_offset, .. }) => {
                 buffer.batches.push(self.assigned(&append, base_offset, now));
                 buffer.counted.push(Counted::batch(&append.header, append.batch.len()));
-                buffer.sequenced.extend(append.header.producer().map(|_| Header { base_offset, ..append.header }));
+                if append.header.producer().is_some() {
+                    buffer.sequenced.push(Header { base_offset, ..append.header });
+                }
                 let append_time_ms =
                     if append.timestamp_type == TimestampType::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
@@ -280,7 +283,9 @@ impl PartitionOwner {
 
     fn write_marker(&mut self, decision_id: u64, request: &MarkerRequest, now: Now, buffer: &mut TurnBuffer) {
         buffer.decision_ids.push(decision_id);
-        self.settings.events.emit(&Event::MarkerRequested { decision_id, part: self.part });
+        if self.settings.events.has_tracer() {
+            self.settings.events.emit(&Event::MarkerRequested { decision_id, part: self.part });
+        }
         self.grants.retain(|grant| Some(grant.txn_no) != request.txn_no);
         self.sealed.retain(|(_, number)| Some(*number) != request.txn_no);
         let written = match self.engine.apply_marker(request, now) {
@@ -324,8 +329,7 @@ impl PartitionOwner {
     fn buffer_marker(&self, marker: &marker::Marker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes = marker::write(marker, written.offset, self.shared.leader_epoch, now.wall_ms, stamped);
-        let bytes = Bytes::copy_from_slice(&bytes);
-        buffer.batches.push(AssignedBatch::new(bytes, written.offset, self.shared.leader_epoch));
+        buffer.batches.push(AssignedBatch::marker(&bytes));
         buffer.counted.push(Counted::marker(marker.producer, marker.outcome));
         buffer.aborted.extend(written.aborted);
         buffer.marker_end = Some(self.engine.log_end());
@@ -379,13 +383,13 @@ impl PartitionOwner {
         self.shared.count_appended(buffer.counted.iter().map(Counted::batch_bytes).sum());
         self.settings.events.emit(&Event::BatchesAppended { part: self.part, batches: &buffer.sequenced });
         self.shared.set_producers(self.engine.producer_count());
-        for decision_id in &buffer.decision_ids {
+        for decision_id in buffer.decision_ids.iter().filter(|_| self.settings.events.has_tracer()) {
             self.settings.events.emit(&Event::MarkerAppended { decision_id: *decision_id, part: self.part });
         }
         self.marker_end = buffer.marker_end.unwrap_or(self.marker_end);
         let view = self.view();
         if !self.settings.is_strict() {
-            turn.at_once.extend(publish_flushed(&self.shared, view));
+            publish_flushed(&self.shared, view, &mut turn.at_once);
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
             let batches = is_small.then(|| std::mem::take(&mut buffer.batches));
@@ -398,7 +402,10 @@ impl PartitionOwner {
     }
 
     fn finish(&mut self, buffer: &mut TurnBuffer, turn: &mut PartitionTurn) {
-        buffer.seals.drain(..).for_each(|(seal, end)| self.report_seal(seal, end, turn));
+        if !buffer.seals.is_empty() {
+            turn.at_once.reserve_exact(buffer.seals.len());
+            buffer.seals.drain(..).for_each(|(seal, end)| self.report_seal(seal, end, turn));
+        }
         for deferred in buffer.deferred.drain(..) {
             self.defer(deferred, turn);
         }
@@ -412,9 +419,10 @@ impl PartitionOwner {
     /// Reports the seal as `Durable` once its records are on disk. If they are not yet, it first reports `Closed`, which
     /// is enough for an abort.
     fn report_seal(&self, seal: Sealed, end: Offset, turn: &mut PartitionTurn) {
-        if end > self.shared.synced_end() {
-            turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
+        if end <= self.shared.synced_end() {
+            return turn.at_once.push(seal_report(seal, SealState::Durable(end)));
         }
+        turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
         let durable = seal_report(seal, SealState::Durable(end));
         turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), durable));
     }

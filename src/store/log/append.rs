@@ -41,8 +41,8 @@ struct SegmentWrite {
     batches: Range<usize>,
     position: u64,
     stats: SegmentStats,
-    offsets: SmallVec<[OffsetEntry; 2]>,
-    times: SmallVec<[TimeEntry; 2]>,
+    offsets: SmallVec<[OffsetEntry; 4]>,
+    times: SmallVec<[TimeEntry; 4]>,
 }
 
 struct AppendPlan {
@@ -64,7 +64,9 @@ impl Log {
     /// not continue the log.
     pub fn append<B: Pieces>(&mut self, batches: &[B], now_ms: i64) -> Result<Appended, StoreError> {
         let stats = self.stats(now_ms)?;
-        let plan = self.plan(stats, batches, now_ms)?;
+        let (earlier, last, epochs) = (Vec::new(), SegmentWrite::at(stats, None, 0), Vec::new());
+        let mut plan = AppendPlan { earlier, last, epochs, next_offset: self.next_offset };
+        self.plan(&mut plan, batches, now_ms)?;
         let mut created = Vec::new();
         for run in plan.earlier.iter().chain([&plan.last]) {
             if let Err(error) = self.write_run(run, batches, &mut created) {
@@ -72,7 +74,7 @@ impl Log {
                 return Err(error);
             }
         }
-        Ok(self.commit(plan, created))
+        Ok(self.commit(&plan, created))
     }
 
     /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
@@ -137,11 +139,10 @@ impl Log {
         LogPosition { base: self.active.base, pos: self.active.bytes(), offset: self.next_offset }
     }
 
-    fn plan<B: Pieces>(&self, stats: SegmentStats, batches: &[B], now_ms: i64) -> Result<AppendPlan, StoreError> {
+    fn plan<B: Pieces>(&self, plan: &mut AppendPlan, batches: &[B], now_ms: i64) -> Result<(), StoreError> {
         let mut epoch = self.leader_epoch();
         let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch.unwrap_or(0) };
-        let (mut earlier, mut epochs) = (Vec::new(), Vec::new());
-        let mut run = SegmentWrite::at(stats, None, 0);
+        let AppendPlan { earlier, last: run, epochs, next_offset } = plan;
         for (at, batch) in batches.iter().enumerate() {
             let [head, rest] = batch.pieces();
             let length = head.len().saturating_add(rest.len());
@@ -152,8 +153,9 @@ impl Log {
                 return Err(self.invalid_append("more than one batch in a buffer"));
             }
             if self.is_overdue(&run.stats) || run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
-                earlier.push(run);
-                run = SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
+                let next =
+                    SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
+                earlier.push(std::mem::replace(run, next));
             }
             run.add(&header, size, &self.settings);
             expected = Expected::after(&header);
@@ -161,7 +163,8 @@ impl Log {
                 epochs.push((header.leader_epoch, header.base_offset));
             }
         }
-        Ok(AppendPlan { earlier, last: run, epochs, next_offset: expected.next_offset })
+        *next_offset = expected.next_offset;
+        Ok(())
     }
 
     fn write_run<B: Pieces>(
@@ -178,8 +181,11 @@ impl Log {
         }
         let segment = created.last().unwrap_or(&self.active);
         let pieces = batches.get(run.batches.clone()).unwrap_or_default();
-        let mut slices = SmallVec::<[IoSlice<'_>; 8]>::new();
-        pieces.iter().for_each(|batch| slices.extend_from_slice(&batch.pieces().map(IoSlice::new)));
+        let mut slices = SmallVec::<[IoSlice<'_>; 12]>::new();
+        for [head, rest] in pieces.iter().map(Pieces::pieces) {
+            slices.push(IoSlice::new(head));
+            slices.push(IoSlice::new(rest));
+        }
         segment
             .file()?
             .write_at(&slices, run.position)
@@ -203,9 +209,9 @@ impl Log {
     }
 
     /// Updates the state in memory after all writes have succeeded.
-    fn commit(&mut self, plan: AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
+    fn commit(&mut self, plan: &AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
         // Readers compare a batch with the epochs, so those come first.
-        for (epoch, offset) in plan.epochs {
+        for &(epoch, offset) in &plan.epochs {
             if self.shared.epochs.write().record(epoch, offset) {
                 self.epochs_file = FileState::Changed;
             }

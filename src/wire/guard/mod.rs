@@ -101,16 +101,20 @@ impl<'a> Walk<'a> {
         })
     }
 
+    #[inline(never)]
     fn shape(&mut self, shape: &'static Shape) -> Result<(), Malformed> {
         for field in shape.fields_in(self.version) {
             self.field(field)?;
         }
         if self.flexible {
-            self.tags(shape.tags)?;
+            for _ in 0..self.cursor.tag_count(&mut self.tags_left)? {
+                self.tag(shape.tags)?;
+            }
         }
         Ok(())
     }
 
+    #[inline(always)]
     fn field(&mut self, field: &'static Field) -> Result<(), Malformed> {
         let width = match field.kind {
             Kind::Fixed(width) => {
@@ -121,7 +125,7 @@ impl<'a> Walk<'a> {
                 return Ok(());
             }
             // The codec reads any byte other than 1 as null.
-            Kind::Maybe(_) if self.cursor.take(1)? == [1] => return self.content(field.kind, 1),
+            Kind::Maybe(shape) if self.cursor.take(1)? == [1] => return self.shape(shape),
             Kind::Maybe(_) => return Ok(()),
             Kind::Struct(shape) => return self.shape(shape),
             Kind::Text => self.text_width(),
@@ -135,6 +139,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Walks the value that follows a length or count.
+    #[inline(always)]
     fn content(&mut self, kind: Kind, length: usize) -> Result<(), Malformed> {
         match kind {
             Kind::Text => self.text(length),
@@ -197,23 +202,18 @@ impl<'a> Walk<'a> {
         if self.decoded_bytes > MAX_DECODED_BYTES { Err(Malformed::TooManyElements) } else { Ok(()) }
     }
 
-    /// Walks a tag section. The codec ignores the declared size of a known tag, so that size must match the value.
-    fn tags(&mut self, known: &'static [(u32, Field)]) -> Result<(), Malformed> {
-        for _ in 0..self.cursor.tag_count(&mut self.tags_left)? {
-            let tag = self.cursor.varint()?;
-            let size = usize::try_from(self.cursor.varint()?).unwrap_or(usize::MAX);
-            let Some((_, field)) = known.iter().find(|(number, _)| *number == tag) else {
-                self.charge(TAG_BYTES)?;
-                self.cursor.take(size)?;
-                continue;
-            };
-            let before = self.cursor.remaining();
-            self.field(field)?;
-            if before.saturating_sub(self.cursor.remaining()) != size {
-                return Err(Malformed::TagSize);
-            }
-        }
-        Ok(())
+    /// Walks a tagged field. The codec ignores the declared size of a known tag, so that size must match the value.
+    #[cold]
+    fn tag(&mut self, known: &'static [(u32, Field)]) -> Result<(), Malformed> {
+        let tag = self.cursor.varint()?;
+        let size = usize::try_from(self.cursor.varint()?).unwrap_or(usize::MAX);
+        let Some((_, field)) = known.iter().find(|(number, _)| *number == tag) else {
+            self.charge(TAG_BYTES)?;
+            return self.cursor.take(size).map(drop);
+        };
+        let before = self.cursor.remaining();
+        self.field(field)?;
+        if before.saturating_sub(self.cursor.remaining()) == size { Ok(()) } else { Err(Malformed::TagSize) }
     }
 
     const fn long_width(&self) -> Width {

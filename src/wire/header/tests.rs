@@ -5,8 +5,8 @@ use kafka_protocol::messages::{ApiKey, ApiVersionsResponse, RequestHeader as The
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes, encode_request_header_into_buffer};
 
 fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<Bytes> {
-    let mut out = BytesMut::new();
-    put_response(&mut out, api, version, correlation_id, body_bytes).map(|()| out.freeze())
+    let mut out = Vec::new();
+    put_response(&mut out, api, version, correlation_id, body_bytes).map(|()| out.into())
 }
 
 /// Every API and version, with and without a client id: C-111.
@@ -27,13 +27,13 @@ fn headers_of_an_independent_codec_are_taken_off() {
                 frame.put_slice(b"body");
                 let whole = frame.freeze();
                 let mut rest = whole.clone();
-                let expected = RequestHeader { correlation_id: -7, client_id: client.map(str::to_owned) };
-                assert_eq!(take_request(api, version, &mut rest), Ok(expected), "{api} {version}: V-102");
+                let expected = RequestHeader { correlation_id: -7, client_id: client.map(Into::into) };
+                assert_eq!(take_request(api, version, &mut rest, None), Ok(expected), "{api} {version}: V-102");
                 assert_eq!(&rest[..], b"body", "{api} {version}");
                 assert_eq!(correlation_id(&whole), Ok(-7));
                 for cut in 0..header_bytes {
                     let mut short = whole.slice(..cut);
-                    assert_eq!(take_request(api, version, &mut short), Err(Malformed::Truncated), "cut at {cut}");
+                    assert_eq!(take_request(api, version, &mut short, None), Err(Malformed::Truncated), "cut at {cut}");
                 }
             }
         }
@@ -45,7 +45,7 @@ fn hostile_headers_are_refused() {
     let check = |tail: &[u8], expected: Malformed| {
         let mut frame = BytesMut::from(&[0, 3, 0, 9, 0, 0, 0, 1][..]);
         frame.put_slice(tail);
-        assert_eq!(take_request(Api::Metadata, 9, &mut frame.freeze()), Err(expected), "{tail:?}");
+        assert_eq!(take_request(Api::Metadata, 9, &mut frame.freeze(), None), Err(expected), "{tail:?}");
     };
     check(&[0xff, 0xfe], Malformed::NegativeLength);
     check(&[0x7f, 0xff, b'x'], Malformed::Truncated);
@@ -59,7 +59,7 @@ fn hostile_headers_are_refused() {
 #[test]
 fn unknown_tags_of_a_header_are_skipped() {
     let mut frame = Bytes::from_static(&[0, 3, 0, 9, 0, 0, 0, 1, 0, 0, 2, 0, 1, b'x', 9, 0, b'b']);
-    let header = take_request(Api::Metadata, 9, &mut frame).unwrap();
+    let header = take_request(Api::Metadata, 9, &mut frame, None).unwrap();
     assert_eq!(header.client_id.as_deref(), Some(""));
     assert_eq!(&frame[..], b"b");
 }

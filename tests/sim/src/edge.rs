@@ -458,7 +458,7 @@ fn command(request: &Request, protocol: TxnProtocol) -> Command {
             Command::InitProducer { id: id.as_ref().map(txn), timeout_ms: *timeout_ms, expected: None, client: None }
         }
         Request::Add { id, producer, parts } => {
-            let addition = Addition::Parts(parts.iter().copied().collect());
+            let addition = Addition::of_parts(parts.iter().copied());
             Command::Add { id: txn(id), producer: *producer, addition, client: None }
         }
         Request::AddGroup { id, producer, group: of } => {

@@ -106,7 +106,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         Some(reply) => reply,
         None => handled.await,
     };
-    assert!(matches!(reply, Ok(Handled::Response(_) | Handled::Nothing)), "{reply:?}");
+    assert!(matches!(reply, Ok(Handled::Short(_) | Handled::Nothing)), "{reply:?}");
     let is_stored = next_offset(&ctx, topic).await == 1;
     bench.running.stop().await.unwrap();
     (is_stored, socket.looks.load(Ordering::Relaxed) > 0)

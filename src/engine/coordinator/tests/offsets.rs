@@ -182,7 +182,13 @@ fn a_decision_is_stored_in_one_commit() {
     let sealed = SortedMap::from([(P, Some(2))]);
     bench
         .coordinator
-        .decide(&"a".into(), number, Resolution::classic(Outcome::Commit, EndCause::Client), &sealed, now(1))
+        .decide(
+            &"a".into(),
+            number,
+            Resolution::classic(Outcome::Commit, EndCause::Client),
+            &|part| *sealed.get(&part)?,
+            now(1),
+        )
         .unwrap();
     let kinds: Vec<&str> = (bench.coordinator.rows().changes())
         .map(|(_, value)| match value {

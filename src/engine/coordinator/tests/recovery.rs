@@ -136,7 +136,7 @@ fn the_first_add_flags_a_partition_as_transactional() {
     let a = bench.init("a");
     let id = TransactionalId::from("a");
     let claimed = TxnClaim { id: &id, producer: a };
-    let parts = Addition::Parts(SortedSet::from([P]));
+    let parts = Addition::of_parts([P]);
     let first = bench.coordinator.add_to_txn(claimed, &parts, now(0)).unwrap();
     assert!(first.first_ever == [P] && bench.coordinator.rows().changes().any(|(key, _)| *key == RowKey::Part(P)));
     bench.coordinator.commit();

@@ -101,7 +101,13 @@ fn only_sealed_partitions_get_a_pending_marker() {
     assert!(
         bench
             .coordinator
-            .decide(&"a".into(), number, Resolution::classic(Outcome::Commit, EndCause::Client), &sealed, now(1))
+            .decide(
+                &"a".into(),
+                number,
+                Resolution::classic(Outcome::Commit, EndCause::Client),
+                &|part| *sealed.get(&part)?,
+                now(1)
+            )
             .is_err()
     );
 }
@@ -222,7 +228,7 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("fresh", |bench, _, _| assert!(bench.coordinator.allocate_producer_id() > 0)),
         ("add", |bench, a, _| {
-            let parts = Addition::Parts(SortedSet::from([Q, PartitionId(2)]));
+            let parts = Addition::of_parts([Q, PartitionId(2)]);
             bench.coordinator.add_to_txn(TxnClaim { id: &"a".into(), producer: a }, &parts, now(2)).unwrap();
         }),
         ("stage", |bench, a, _| {
@@ -235,12 +241,12 @@ fn a_discarded_step_leaves_nothing() {
         ("decide", |bench, _, number| {
             let sealed = SortedMap::from([(P, Some(3))]);
             let how = Resolution::classic(Outcome::Commit, EndCause::Client);
-            bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
+            bench.coordinator.decide(&"a".into(), number, how, &|part| *sealed.get(&part)?, now(2)).unwrap();
         }),
         ("abort", |bench, _, number| {
             let sealed = SortedMap::from([(P, Some(3))]);
             let how = Resolution::classic(Outcome::Abort, EndCause::Timeout);
-            bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
+            bench.coordinator.decide(&"a".into(), number, how, &|part| *sealed.get(&part)?, now(2)).unwrap();
         }),
         ("delete", |bench, _, _| {
             let topic = bench.coordinator.deletable("t").unwrap();
@@ -314,9 +320,9 @@ fn an_end_at_the_last_epoch_allocates_a_producer_id() {
     let state = &mut bench.coordinator;
     state.put_txn(&id, Txn { producer: last, ..state.txn(&id).unwrap().clone() });
     let claimed = TxnClaim { id: &id, producer: last };
-    let number = state.add_to_txn(claimed, &Addition::Parts([P].into()), now(1)).unwrap().number;
+    let number = state.add_to_txn(claimed, &Addition::of_parts([P]), now(1)).unwrap().number;
     let resolution = Resolution { outcome: Outcome::Commit, cause: EndCause::Client, protocol };
-    let decision = state.decide(&id, number, resolution, &[(P, Some(10))].into(), now(1)).unwrap().unwrap();
+    let decision = state.decide(&id, number, resolution, &|part| (part == P).then_some(10), now(1)).unwrap().unwrap();
     assert_eq!(state.pending_markers.get(&decision).unwrap().marker, Producer { epoch: i16::MAX, ..last });
     let next = state.txn(&id).unwrap().producer;
     assert_eq!((next, state.allocate_producer_id()), (Producer { id: last.id + 1, epoch: 0 }, last.id + 2));

@@ -1,0 +1,84 @@
+//! Reads AddPartitionsToTxn and EndTxn in place, and writes their responses.
+
+use smallvec::SmallVec;
+
+use super::fields::{FieldReader, FieldWriter};
+use super::{Api, Malformed};
+use crate::engine::{Outcome, Producer};
+
+type EncodedIndex = [u8; 4];
+
+/// AddPartitionsToTxn up to version 3, which are the versions that producers send.
+pub struct AddPartitions<'a> {
+    pub transactional_id: &'a str,
+    pub producer: Producer,
+    /// Each topic's name and encoded partition indexes.
+    topics: SmallVec<[(&'a str, &'a [EncodedIndex]); 2]>,
+}
+
+impl<'a> AddPartitions<'a> {
+    pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
+        let mut from = FieldReader::new(Api::AddPartitionsToTxn, version, body);
+        let (transactional_id, producer, mut topics) = (from.text()?, from.producer()?, SmallVec::new());
+        for _ in 0..from.count()? {
+            let (name, count) = (from.text()?, from.count()?);
+            topics.push((name, from.cursor.take(count.saturating_mul(4))?.as_chunks().0));
+            from.end_struct()?;
+        }
+        Ok(Self { transactional_id, producer, topics })
+    }
+
+    pub fn partitions(&self) -> impl Iterator<Item = (&'a str, i32)> + Clone {
+        let topics = self.topics.iter();
+        topics.flat_map(|&(name, indexes)| indexes.iter().map(move |index| (name, i32::from_be_bytes(*index))))
+    }
+
+    /// `next_code` is called once for each partition, in request order.
+    pub fn response(&self, version: i16, mut next_code: impl FnMut() -> i16) -> Vec<u8> {
+        let mut out = FieldWriter::new(Api::AddPartitionsToTxn, version);
+        out.fixed(NO_THROTTLE);
+        out.count(self.topics.len());
+        for &(name, indexes) in &self.topics {
+            out.text(Some(name));
+            out.count(indexes.len());
+            for index in indexes {
+                out.fixed(*index);
+                out.fixed(next_code().to_be_bytes());
+                out.end_struct();
+            }
+            out.end_struct();
+        }
+        out.end()
+    }
+}
+
+const NO_THROTTLE: [u8; 4] = [0; 4];
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct EndTxn<'a> {
+    pub transactional_id: &'a str,
+    pub producer: Producer,
+    pub outcome: Outcome,
+}
+
+impl<'a> EndTxn<'a> {
+    pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
+        let mut from = FieldReader::new(Api::EndTxn, version, body);
+        let (transactional_id, producer) = (from.text()?, from.producer()?);
+        let outcome = if from.cursor.exactly()? == [0] { Outcome::Abort } else { Outcome::Commit };
+        Ok(Self { transactional_id, producer, outcome })
+    }
+
+    /// `verdict` is the producer of the next transaction, or an error code.
+    pub fn response(version: i16, verdict: Result<Producer, i16>) -> Vec<u8> {
+        let mut out = FieldWriter::new(Api::EndTxn, version);
+        out.fixed(NO_THROTTLE);
+        out.fixed(verdict.err().unwrap_or(0).to_be_bytes());
+        if version >= 5 {
+            let next = verdict.unwrap_or(Producer { id: -1, epoch: -1 });
+            out.fixed(next.id.to_be_bytes());
+            out.fixed(next.epoch.to_be_bytes());
+        }
+        out.end()
+    }
+}
