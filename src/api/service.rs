@@ -28,8 +28,8 @@ pub struct Incoming {
     pub correlation_id: i32,
     /// The client chooses this freely, so it is never a metric label and is escaped in logs (C-119).
     pub client_id: Option<Arc<str>>,
-    /// Every slice of the body keeps the whole frame alive and counted against the request budget. Data that outlives
-    /// the request must be copied.
+    /// Every slice of the body keeps the whole frame alive, which the request budget may not count once the handler has
+    /// ended. Data that outlives the request must be copied.
     pub body: Bytes,
 }
 

@@ -1,7 +1,8 @@
 //! A map with a layer of uncommitted changes on top.
 //!
 //! The steps of a turn write to the upper layer and read through it. `commit` merges it into the base once the store
-//! has the changes, and `discard` drops it. The upper layer is never visible outside the turn.
+//! has the changes, and `discard` drops it. The upper layer is never visible outside the turn. Only fields that
+//! are never stored may be changed in the base.
 
 use std::borrow::Borrow;
 

@@ -219,7 +219,7 @@ fn groups_go_on_from_elsewhere() {
 
     for (line, words) in [
         ("group reset g --to-offset 3", &["offset 3 is not in t-1, which starts at 0 and ends at 2"][..]),
-        ("group reset g --to-offset 0 --topic t:0", &["offset 0 is not in t-0, which has 1 to 8"]),
+        ("group reset g --to-offset 0 --topic t:0", &["offset 0 is not in t-0, which starts at 1 and ends at 8"]),
         ("group reset g --to-latest --topic t:2", &["topic \"t\" has no partition 2"]),
         ("group reset g --to-latest --topic u", &["there is no topic \"u\"", "UNKNOWN_TOPIC_OR_PARTITION"]),
     ] {

@@ -1,6 +1,7 @@
 //! An ordered map in chunks of sorted entries.
 //!
-//! The larger methods are never inlined, so that each is compiled once for a pair of key and value.
+//! Search, insertion and removal are never inlined into their users, so that each is compiled once for a pair of
+//! key and value.
 
 #![expect(
     clippy::indexing_slicing,
@@ -16,7 +17,7 @@ use std::{fmt, mem, slice, vec};
 
 use super::iter::{Iter, IterMut, Keys, Range};
 
-/// A search is binary. An insertion or removal moves the entries of one chunk, and seldom the list of chunks.
+/// A search takes logarithmic time. An insertion or removal moves the entries of one chunk, and seldom the list of chunks.
 ///
 /// The keys of a chunk are all smaller than those of the next. Only the last chunk may be empty, and the others are on
 /// average about two fifths full or more, which bounds both the unused memory and the length of the list. Moving the

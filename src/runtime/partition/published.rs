@@ -165,7 +165,7 @@ impl SharedPartition {
             };
             let changed = *now != next;
             *now = next;
-            // A reader subscribes before it reads the view, and that read waits for the lock which is held here.
+            // A reader reads the view after it has subscribed, and that read waits for the lock which is held here.
             changed && self.published.receiver_count() > 0
         });
     }
