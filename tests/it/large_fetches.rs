@@ -226,11 +226,19 @@ fn damage_ends_the_records_and_is_then_answered_with_an_error() {
     assert_ends_at(3);
 }
 
-/// Flips the lowest bit of a byte, and drops the file's cached pages.
+/// Flips the lowest bit of a byte on the device. Socket buffers can hold the pages of an earlier response for a while, and only
+/// a direct write removes such pages from the cache.
 fn flip(broker: &TestBroker, at: usize) {
-    let (file, mut byte) = (segment(&broker.config().data_dir), [0]);
-    file.read_exact_at(&mut byte, at as u64).unwrap();
-    file.write_all_at(&[byte[0] ^ 1], at as u64).unwrap();
+    const BLOCK: usize = 4096;
+    let file = segment(&broker.config().data_dir);
+    let length = usize::try_from(file.metadata().unwrap().len()).unwrap() / BLOCK * BLOCK;
+    let mut buffer = vec![0_u8; length + BLOCK];
+    let start = buffer.as_ptr().align_offset(BLOCK);
+    let blocks = &mut buffer[start..start + length];
+    file.read_exact_at(blocks, 0).unwrap();
+    blocks[at] ^= 1;
+    rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::DIRECT).unwrap();
+    file.write_all_at(blocks, 0).unwrap();
     evict(broker);
 }
 
