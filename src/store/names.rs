@@ -9,6 +9,8 @@ use crate::store::journal::{is_journal_file, is_kept_file};
 
 pub const META: &str = "meta.db";
 pub const META_WAL: &str = "meta.db-wal";
+/// `meta.db` while the first startup builds it.
+pub const NEW_META: &str = "meta.db.tmp";
 pub const LOCK: &str = ".lock";
 /// Holds the incarnation that shut down cleanly.
 pub const STOPPED: &str = "stopped";

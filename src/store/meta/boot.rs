@@ -1,6 +1,6 @@
 //! Opens `meta.db` and records the new incarnation.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use rusqlite::config::DbConfig;
@@ -19,6 +19,7 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache, fill_cache, reads_same};
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
+use crate::store::names::{LOCK, META, META_WAL, NEW_META};
 use crate::store::this_boot::BootNotes;
 
 /// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
@@ -65,6 +66,8 @@ pub enum CacheTrust {
     Assumed,
 }
 
+type Opened = (Connection, Boot, Checksum);
+
 impl Meta {
     /// Opens or creates `meta.db` in `root`, which must be the directory of `disk`. It durably stores a new
     /// incarnation, derived from `wall_ms`, and marks the directory as in use. `fresh_cluster_id` is used only at the
@@ -78,37 +81,13 @@ impl Meta {
         fresh_cluster_id: &str,
         wall_ms: i64,
     ) -> Result<(Self, Boot, WalFile), StoreError> {
-        let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
-        // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
-        let evidence = copied::DirEvidence::of(&**disk)?;
-        let left_running = evidence.has_log;
-        let mut cache = CacheTrust::Verified;
-        for file in [&path, &wal].into_iter().filter(|_| left_running) {
-            if verify_cache(disk, file)? == CacheTrust::Assumed {
-                cache = CacheTrust::Assumed;
-            }
-        }
-        let mut db = connect(&root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
-        copied::refuse(&db, root, evidence)?;
-        let migrated = schema::check(&db)?;
-        // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
-        let (mut stored, left) = (Checksum::verify(&db)?, BesideJournal::read(&db)?);
-        if left_running {
-            truncate_wal(&db, &**disk)?;
-        }
-        // `checkpoint_birth` below flushes the commits before it.
-        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-        schema::migrate(&mut db, migrated)?;
-        if let Some(mut left) = left {
-            left.fold(&db, &**disk, Checksum::beside_journal(stored.as_mut())?)?;
-        }
-        if evidence.was_stopped() {
-            copied::remove_stop_file(&**disk)?;
-        }
-        let (boot, checksum) = begin(&mut db, stored, fresh_cluster_id, wall_ms, &**disk)?;
+        let (db, boot, checksum) = match is_new(&**disk)? {
+            true => create(&**disk, root, fresh_cluster_id, wall_ms)?,
+            false => reopen(disk, root, fresh_cluster_id, wall_ms)?,
+        };
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::checkpoint_birth(&db, &**disk)?;
-        let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
+        let wal_file = disk.open(Path::new(META_WAL)).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
         disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         let wal = WalFile { file: wal_file, has_failed: Arc::default() };
@@ -126,17 +105,81 @@ impl Meta {
             known: KnownRows::default(),
             this_boot: Arc::default(),
         };
-        Ok((meta, Boot { cache, ..boot }, wal))
+        Ok((meta, boot, wal))
     }
 }
 
-fn connect(path: &Path) -> Result<Connection, rusqlite::Error> {
+/// Whether the directory holds nothing that a broker could have used.
+fn is_new(disk: &dyn Disk) -> Result<bool, StoreError> {
+    let failed = |error| StoreError::from_read("data directory", &error);
+    let is_unused = |name: &String| [LOCK, NEW_META, "lost+found"].contains(&name.as_str());
+    Ok(!disk.exists(Path::new(META)).map_err(failed)?
+        && disk.list(Path::new("")).map_err(failed)?.iter().all(is_unused))
+}
+
+/// Builds the first database under another name, where it needs no protection against crashes and so only one flush. The
+/// caller flushes its name.
+fn create(disk: &dyn Disk, root: &Path, cluster_id: &str, wall_ms: i64) -> Result<Opened, StoreError> {
+    let (new, unwritten) = (Path::new(NEW_META), |error| StoreError::from_write(NEW_META, &error));
+    let failed = |error: rusqlite::Error| write_error(disk, "create", &error);
+    if disk.exists(new).map_err(unwritten)? {
+        disk.remove(new).map_err(unwritten)?;
+    }
+    let mut db = open_file(&root.join(new)).map_err(failed)?;
+    db.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF").map_err(failed)?;
+    schema::migrate(&mut db, 0)?;
+    let (boot, checksum) = begin(&mut db, new, None, cluster_id, wall_ms, disk)?;
+    db.execute_batch("PRAGMA journal_mode = WAL").map_err(failed)?;
+    let file = disk.open(new).map_err(unwritten)?;
+    db.close().map_err(|(_, error)| failed(error))?;
+    file.sync_data().map_err(|error| StoreError::from_sync(NEW_META, &error))?;
+    disk.rename(new, Path::new(META)).map_err(unwritten)?;
+    Ok((connect(&root.join(META)).map_err(failed)?, boot, checksum))
+}
+
+/// Checks what is there, and stores the new incarnation without a flush.
+fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i64) -> Result<Opened, StoreError> {
+    // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
+    let evidence = copied::DirEvidence::of(&**disk)?;
+    let left_running = evidence.has_log;
+    let mut cache = CacheTrust::Verified;
+    for file in [META, META_WAL].into_iter().filter(|_| left_running) {
+        if verify_cache(disk, Path::new(file))? == CacheTrust::Assumed {
+            cache = CacheTrust::Assumed;
+        }
+    }
+    let mut db = connect(&root.join(META)).map_err(|e| sql_error("open meta.db", &e))?;
+    copied::refuse(&db, root, evidence)?;
+    let migrated = schema::check(&db)?;
+    // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
+    let (mut stored, left) = (Checksum::verify(&db)?, BesideJournal::read(&db)?);
+    if left_running {
+        truncate_wal(&db, &**disk)?;
+    }
+    db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
+    schema::migrate(&mut db, migrated)?;
+    if let Some(mut left) = left {
+        left.fold(&db, &**disk, Checksum::beside_journal(stored.as_mut())?)?;
+    }
+    if evidence.was_stopped() {
+        copied::remove_stop_file(&**disk)?;
+    }
+    let (boot, checksum) = begin(&mut db, Path::new(META), stored, fresh_cluster_id, wall_ms, &**disk)?;
+    Ok((db, Boot { cache, ..boot }, checksum))
+}
+
+fn open_file(path: &Path) -> Result<Connection, rusqlite::Error> {
     let db = Connection::open(path)?;
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
-    db.pragma_update(None, "page_size", 1024)?;
+    db.execute_batch("PRAGMA page_size = 1024; PRAGMA locking_mode = EXCLUSIVE")?;
+    Ok(db)
+}
+
+fn connect(path: &Path) -> Result<Connection, rusqlite::Error> {
+    let db = open_file(path)?;
     db.execute_batch(
-        "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
+        "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
          PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
          PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
     )?;
@@ -189,6 +232,7 @@ pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreErro
 /// with records but `meta.db` is new.
 fn begin(
     db: &mut Connection,
+    file: &Path,
     stored: Option<Checksum>,
     fresh_cluster_id: &str,
     wall_ms: i64,
@@ -215,7 +259,7 @@ fn begin(
         Checksum::create_table(&transaction)?;
         let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
         store(&transaction, &starts, &cluster_id)?;
-        copied::record_birth(&transaction, starts.current(), disk).map(|()| starts)
+        copied::record_birth(&transaction, starts.current(), file, disk).map(|()| starts)
     });
     let starts = starts.map_err(failed)?;
     if stored.is_none() {

@@ -122,9 +122,14 @@ pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Res
 }
 
 /// Records the birth time of `meta.db` as part of the startup commit.
-pub(super) fn record_birth(transaction: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
+pub(super) fn record_birth(
+    transaction: &Connection,
+    incarnation: i32,
+    file: &Path,
+    disk: &dyn Disk,
+) -> Result<(), rusqlite::Error> {
     transaction.execute_batch(BIRTH)?;
-    match disk.created_ns(Path::new(META)) {
+    match disk.created_ns(file) {
         Ok(Some(born_ns)) => {
             transaction.execute("INSERT OR REPLACE INTO birth VALUES (1, ?1, ?2)", params![incarnation, born_ns])
         }

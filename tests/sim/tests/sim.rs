@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
+mod first_start;
 mod full_meta;
 
 use std::io::Write;
