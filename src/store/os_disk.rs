@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use nix::sys::resource::{UsageWho, getrusage};
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
+use vm_memory::{FileOffset, MmapRegion, VolatileMemory};
 
 use crate::store::disk::{Disk, File, SyncAll, write_and_sync};
 
@@ -103,6 +104,7 @@ impl OsDisk {
         Ok(Arc::new(OsFile {
             fd,
             direct: OnceLock::new(),
+            front: OnceLock::new(),
             root_fd: Arc::clone(&self.root_fd),
             path: path.to_path_buf(),
         }))
@@ -197,12 +199,10 @@ impl Disk for OsDisk {
     /// Linux reports a failed write-back to `syncfs` since 5.8, and a failure of the file system since 5.17. FUSE and
     /// others may ignore the call.
     fn trusts_sync_all(&self) -> bool {
-        const EXT4_AND_XFS: [i128; 2] = [0xEF53, 0x5846_5342];
         let system = rustix::system::uname();
         let release = system.release().to_string_lossy();
         let version = release.split(['.', '-']).take(2).map(|number| number.parse().unwrap_or(0_u32));
-        version.ge([5, 17])
-            && rustix::fs::fstatfs(&self.root_fd).is_ok_and(|found| EXT4_AND_XFS.contains(&found.f_type.into()))
+        version.ge([5, 17]) && is_ext4_or_xfs(&self.root_fd)
     }
 
     fn is_in_place(&self) -> io::Result<bool> {
@@ -239,6 +239,11 @@ impl Disk for OsDisk {
     }
 }
 
+fn is_ext4_or_xfs(fd: &OwnedFd) -> bool {
+    const EXT4_AND_XFS: [i128; 2] = [0xEF53, 0x5846_5342];
+    rustix::fs::fstatfs(fd).is_ok_and(|found| EXT4_AND_XFS.contains(&found.f_type.into()))
+}
+
 /// Maps the empty path to `.` for the `*at` system calls.
 fn within(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
@@ -248,6 +253,8 @@ struct OsFile {
     fd: OwnedFd,
     /// A second descriptor whose writes go straight to the device, where the file system allows that.
     direct: OnceLock<Option<OwnedFd>>,
+    /// The first page, mapped into memory where that is safe.
+    front: OnceLock<Option<Box<MmapRegion>>>,
     root_fd: Arc<OwnedFd>,
     path: PathBuf,
 }
@@ -256,6 +263,14 @@ struct OsFile {
 const DIRECT_BYTES: usize = 4096;
 
 impl OsFile {
+    /// A store into a mapping has no error code: if the file system needs space for it and has none, the process gets
+    /// SIGBUS. So only file systems that overwrite in place get one.
+    fn map_front(&self) -> Option<Box<MmapRegion>> {
+        let size = usize::try_from(self.size().ok()?).ok().filter(|_| is_ext4_or_xfs(&self.fd))?;
+        let file = FileOffset::new(self.fd.try_clone().ok()?.into(), 0);
+        MmapRegion::from_file(file, size.min(DIRECT_BYTES)).ok().map(Box::new)
+    }
+
     /// Fills `buf` by reading the enclosing aligned blocks from the `O_DIRECT` descriptor `fd`.
     fn read_aligned(&self, fd: &OwnedFd, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let step = u64::try_from(DIRECT_BYTES).unwrap_or(1);
@@ -316,6 +331,15 @@ impl File for OsFile {
             }
             Some(Err(error)) => Err(error.into()),
         }
+    }
+
+    fn overwrite(&self, bytes: &[u8], pos: u64) -> io::Result<()> {
+        let front = self.front.get_or_init(|| self.map_front()).as_ref();
+        match front.and_then(|front| front.get_slice(usize::try_from(pos).ok()?, bytes.len()).ok()) {
+            Some(mapped) => mapped.copy_from(bytes),
+            None => self.write_at(&[IoSlice::new(bytes)], pos)?,
+        }
+        Ok(())
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {

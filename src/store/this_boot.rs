@@ -110,7 +110,7 @@ impl ThisBoot {
         let Some(open) = &self.0 else { return Ok(()) };
         let mut notes = open.notes.lock();
         if notes.tail(part) == Tail::MayBeTorn {
-            open.write(part.0, notes.end)?;
+            unless_full(open.file.write_at(&[IoSlice::new(&encode(open.seed, part.0))], notes.end))?;
             notes.end += RECORD_BYTES as u64;
             notes.recovered.insert(part);
         }
@@ -129,7 +129,8 @@ impl ThisBoot {
 
     /// Records how many commits have been written to `meta.db`.
     pub fn record_commits(&self, commits: u64) -> Result<(), StoreError> {
-        self.0.as_ref().map_or(Ok(()), |open| open.write(commits.cast_signed(), COMMITS_AT))
+        let Some(open) = &self.0 else { return Ok(()) };
+        unless_full(open.file.overwrite(&encode(open.seed, commits.cast_signed()), COMMITS_AT))
     }
 
     /// See [`forget_after`].
@@ -138,14 +139,11 @@ impl ThisBoot {
     }
 }
 
-impl OpenNotes {
-    fn write(&self, number: i64, position: u64) -> Result<(), StoreError> {
-        let written = self.file.write_at(&[IoSlice::new(&encode(self.seed, number))], position);
-        match written.map_err(|error| StoreError::from_write(THIS_BOOT, &error)) {
-            // Transactions must end on a full disk too. A missing record only makes recovery assume less.
-            Err(StoreError::Full(_) | StoreError::Busy(_)) => Ok(()),
-            written => written,
-        }
+/// Transactions must end on a full disk too. A missing record only makes recovery assume less.
+fn unless_full(written: io::Result<()>) -> Result<(), StoreError> {
+    match written.map_err(|error| StoreError::from_write(THIS_BOOT, &error)) {
+        Err(StoreError::Full(_) | StoreError::Busy(_)) => Ok(()),
+        written => written,
     }
 }
 
