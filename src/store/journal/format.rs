@@ -2,6 +2,7 @@
 
 use bytes::{Buf, BufMut};
 
+use super::sum::GroupSum;
 use crate::engine::PartitionId;
 use crate::engine::batch::{AssignedBatch, Pieces};
 use crate::engine::fields::Reader;
@@ -50,7 +51,8 @@ pub(super) struct GroupHeader {
 pub trait Content {
     fn size(&self) -> usize;
 
-    fn copy_to(&self, out: &mut Vec<u8>);
+    /// `sum` covers the front of `out`, and may be advanced.
+    fn copy_to(&self, out: &mut Vec<u8>, sum: &mut GroupSum);
 }
 
 impl<B: AsRef<[u8]>> Content for B {
@@ -58,7 +60,7 @@ impl<B: AsRef<[u8]>> Content for B {
         self.as_ref().len()
     }
 
-    fn copy_to(&self, out: &mut Vec<u8>) {
+    fn copy_to(&self, out: &mut Vec<u8>, _: &mut GroupSum) {
         out.extend_from_slice(self.as_ref());
     }
 }
@@ -77,11 +79,16 @@ impl Content for Held {
         }
     }
 
-    fn copy_to(&self, out: &mut Vec<u8>) {
+    fn copy_to(&self, out: &mut Vec<u8>, sum: &mut GroupSum) {
         match self {
             Self::Bytes(bytes) => out.extend_from_slice(bytes),
             Self::Batches { batches, .. } => {
-                batches.iter().flat_map(Pieces::pieces).for_each(|piece| out.extend_from_slice(piece))
+                for batch in batches {
+                    let (start, [head, records]) = (out.len(), batch.pieces());
+                    out.extend_from_slice(head);
+                    out.extend_from_slice(records);
+                    sum.add_batch(out, start);
+                }
             }
         }
     }
@@ -95,17 +102,17 @@ impl<B: Content> Entry<B> {
         }
     }
 
-    fn encode(&self, out: &mut Vec<u8>) {
+    fn encode(&self, out: &mut Vec<u8>, sum: &mut GroupSum) {
         out.put_u8(if matches!(self, Self::Rows(_)) { ROWS } else { LOG });
         out.put_u32(u32::try_from(self.size() - ENTRY_HEADER_BYTES).unwrap_or(u32::MAX));
         match self {
-            Self::Rows(redo) => redo.copy_to(out),
+            Self::Rows(redo) => redo.copy_to(out, sum),
             Self::Log { part, end, batches } => {
                 out.put_i64(part.0);
                 out.put_i64(end.base);
                 out.put_u64(end.pos);
                 out.put_i64(end.offset);
-                batches.copy_to(out);
+                batches.copy_to(out, sum);
             }
         }
     }
@@ -144,9 +151,10 @@ pub(super) fn encode<'a, B: Content>(header: GroupHeader, entries: &[Entry<B>], 
     buffer.put_u32(0);
     [header.id, header.number, header.first, header.settled].into_iter().for_each(|field| buffer.put_u64(field));
     buffer.put_u32(u32::try_from(content_bytes).unwrap_or(u32::MAX));
-    entries.iter().for_each(|entry| entry.encode(buffer));
-    let (front, summed) = buffer.split_at_mut(start + 8);
-    front.split_at_mut(start + 4).1.put_u32(crc32c::crc32c(summed));
+    let mut sum = GroupSum::from(start + 8);
+    entries.iter().for_each(|entry| entry.encode(buffer, &mut sum));
+    let checksum = sum.finish(buffer);
+    buffer.split_at_mut(start + 4).1.put_u32(checksum);
     buffer.resize(start + group_bytes(content_bytes), 0);
     buffer.split_at(start).1
 }

@@ -14,6 +14,7 @@ mod replay;
 mod reread;
 mod start;
 mod stored;
+mod sum;
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -111,6 +112,10 @@ impl Queued {
 }
 
 impl Group {
+    pub fn entry_count(&self) -> usize {
+        self.entries.len()
+    }
+
     /// Whether [`write`](Self::write) has anything to do.
     pub fn has_file(&self) -> bool {
         self.slot.is_some()

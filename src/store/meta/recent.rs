@@ -17,7 +17,7 @@ use crate::store::disk::Disk;
 pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER PRIMARY KEY, body BLOB NOT NULL)";
 
 /// This limits how long a fold takes, which is a few milliseconds if no row changes twice.
-const SLOTS: usize = if cfg!(simulator) { 5 } else { 64 };
+pub(super) const SLOTS: usize = if cfg!(simulator) { 5 } else { 128 };
 /// A slot fills a page of 1 KiB. All have the same size, because SQLite then overwrites one without touching another page.
 const SLOT_BYTES: usize = if cfg!(simulator) { 200 } else { 980 };
 /// The free space below which no slot is created. It is many times what all slots take.

@@ -160,6 +160,7 @@ impl<'a> Encoded<'a> {
 }
 
 /// Returns the bytes that it has skipped.
+#[inline(always)]
 fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {
     let bytes = from.rest();
     (0..count).try_for_each(|_| value(from).map(drop))?;
@@ -185,7 +186,9 @@ pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Res
         }
         let is_staged = statement.is(Statement::PutPending) || statement.is(Statement::DropPending);
         let is_unstaged = is_staged && skip_values(&mut Reader::new(key), 1).is_some_and(|id| unstaged.contains(id));
-        !is_unstaged && changed.insert((statement.number / 2, key))
+        // Keys mostly differ at their end, so few comparisons get past it.
+        let end = key.last_chunk().copied().map(u64::from_le_bytes);
+        !is_unstaged && changed.insert((end, statement.number / 2, key))
     };
     let needed: Vec<&[u8]> = all.iter().rev().filter(|it| is_needed(it, it.key)).map(|it| it.bytes).collect();
     Ok(needed.into_iter().rev().collect::<Vec<_>>().concat())
@@ -266,6 +269,7 @@ pub(super) fn execute(
     Ok(())
 }
 
+#[inline(always)]
 fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
     out.u8(statement as u8);
     for value in values {
@@ -285,6 +289,7 @@ fn add_with_body(out: &mut Writer, statement: Statement, key: &[ValueRef<'_>], b
     out.u8(3).blob_of(body);
 }
 
+#[inline(always)]
 fn value<'a>(from: &mut Reader<'a>) -> Option<ValueRef<'a>> {
     match from.u8()? {
         0 => Some(Null),

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::store::meta::recent::SLOTS;
 
 const JOURNAL_BYTES: u64 = 1 << 20;
 
@@ -54,7 +55,7 @@ proptest! {
         let mut meta = start(roots[1].path(), JOURNAL_BYTES).unwrap().0;
         for (at, (changes, size, kill)) in commits.iter().enumerate() {
             // A few commits take several slots, or more than there are.
-            let rows = rows(changes, at as u64, [70_000, 2_500, 900].get(*size).copied().unwrap_or(3));
+            let rows = rows(changes, at as u64, [140_000, 2_500, 900].get(*size).copied().unwrap_or(3));
             plain.commit(&rows).unwrap();
             meta.commit(&rows).unwrap();
             if *kill == 0 || at + 1 == commits.len() {
@@ -75,9 +76,9 @@ fn a_small_commit_writes_one_page() {
         meta.commit(&rows(&[(0, 1, 0, true), (3, 1, 0, true), (4, 1, 0, true)], order, 0)).unwrap();
         (meta.wal_bytes().unwrap() - before) / (1024 + 24)
     };
-    let pages: Vec<u64> = (0..129).map(&mut pages_of_commit).collect();
+    let pages: Vec<u64> = (0..=2 * SLOTS as u64).map(&mut pages_of_commit).collect();
     // The first commits create the slots, and the next one folds them.
-    assert_eq!(pages[65..], [1; 64]);
+    assert_eq!(pages[SLOTS + 1..], [1; SLOTS]);
 }
 
 #[test]
@@ -85,12 +86,13 @@ fn a_fold_that_finds_the_disk_full_loses_nothing() {
     let root = flips::directory();
     let (mut meta, _) = start(root.path(), JOURNAL_BYTES).unwrap();
     let commit = |meta: &mut Meta, part| meta.commit(&rows(&[(3, 1, part, true)], 1, 500));
-    assert!((0..64).all(|part| commit(&mut meta, part).is_ok()));
+    let slots = i64::try_from(SLOTS).unwrap();
+    assert!((0..slots).all(|part| commit(&mut meta, part).is_ok()));
     meta.db.pragma_update(None, "max_page_count", 1).unwrap();
-    assert!(matches!(commit(&mut meta, 64), Err(StoreError::Full(_))));
+    assert!(matches!(commit(&mut meta, slots), Err(StoreError::Full(_))));
     meta.db.pragma_update(None, "max_page_count", 10_000).unwrap();
-    assert!((65..67).all(|part| commit(&mut meta, part).is_ok()));
+    assert!((slots + 1..slots + 3).all(|part| commit(&mut meta, part).is_ok()));
     drop(meta);
     let parts = start(root.path(), 0).unwrap().1.rows.offsets.into_iter().map(|((_, part), _)| part.0);
-    assert!(parts.eq((0..64).chain(65..67)));
+    assert!(parts.eq((0..slots).chain(slots + 1..slots + 3)));
 }
