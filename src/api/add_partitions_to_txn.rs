@@ -2,6 +2,8 @@
 
 mod batched;
 
+use std::sync::Arc;
+
 use kafka_protocol::messages::AddPartitionsToTxnRequest;
 use smallvec::SmallVec;
 
@@ -10,7 +12,7 @@ use super::rights::Verdict;
 use super::service::Handled;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
-use crate::engine::catalog::{Catalog, is_internal};
+use crate::engine::catalog::{Catalog, Topic, is_internal};
 use crate::engine::txn::Addition;
 use crate::engine::{PartitionId, Refusal};
 use crate::wire::transactions::AddPartitions;
@@ -48,12 +50,14 @@ fn resolve_all<'a>(
     named: impl Iterator<Item = (&'a str, i32)> + Clone,
     mut authorize: impl FnMut(&'a str) -> Verdict,
 ) -> Result<SmallVec<[PartitionId; 4]>, Vec<Option<Refusal>>> {
+    let mut last: Option<&Arc<Topic>> = None;
     let mut find = |(topic, index)| {
         if is_internal(topic) {
             return Err(Refusal::TopicAuthorizationFailed);
         }
         authorize(topic)?;
-        catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
+        last = last.filter(|last| last.name.as_str() == topic).or_else(|| catalog.topic(topic));
+        last.and_then(|topic| topic.part(index)).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let mut found = SmallVec::new();
     match named.clone().try_for_each(|one| find(one).map(|part| found.push(part))) {

@@ -74,6 +74,7 @@ mod unregister_broker;
 mod update_features;
 mod write_txn_markers;
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 pub use api_versions::offer;
@@ -106,12 +107,10 @@ impl Service for Handlers {
     fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
-        let Some(trace) = trace else {
-            return Box::pin(async move { handle(&ctx, &call).await });
-        };
+        let Some(trace) = trace else { return untraced(ctx, call) };
         let call = call.traced(Arc::clone(&trace));
         trace.follow(Box::pin(async move {
-            let handled = handle(&ctx, &call).await;
+            let handled = handle(&ctx, &call, pin!(with_faults(&ctx, &call))).await;
             call.trace_end(&handled);
             handled
         }))
@@ -140,19 +139,43 @@ impl Service for Handlers {
     }
 }
 
-async fn handle(ctx: &Ctx, call: &Call) -> Handled {
-    respond(ctx, call).await.unwrap_or_else(Handled::from)
+/// The requests of every transaction get futures of their own size, because that of all APIs is slow to allocate and poll.
+fn untraced(ctx: Arc<Ctx>, call: Call) -> HandlerFuture {
+    macro_rules! boxed {
+        ($handler:path) => {
+            Box::pin(async move { handle(&ctx, &call, pin!($handler(&ctx, &call))).await })
+        };
+    }
+    match Some(call.api).filter(|_| ctx.broker.faults().is_none()) {
+        Some(Api::Produce) => boxed!(produce::handle),
+        Some(Api::AddPartitionsToTxn) => boxed!(add_partitions_to_txn::handle),
+        Some(Api::AddOffsetsToTxn) => boxed!(add_offsets_to_txn::handle),
+        Some(Api::TxnOffsetCommit) => boxed!(txn_offset_commit::handle),
+        Some(Api::EndTxn) => boxed!(end_txn::handle),
+        Some(_) | None => boxed!(with_faults),
+    }
 }
 
-async fn respond(ctx: &Ctx, call: &Call) -> HandlerResult {
+/// A request's handler, which starts when it is first polled.
+type Handler<'a> = Pin<&'a mut (dyn Future<Output = HandlerResult> + Send + 'a)>;
+
+async fn with_faults(ctx: &Ctx, call: &Call) -> HandlerResult {
+    match ctx.broker.faults() {
+        None => dispatch(ctx, call).await,
+        Some(faults) => faults::handle(ctx, call, faults).await,
+    }
+}
+
+async fn handle(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> Handled {
+    respond(ctx, call, handler).await.unwrap_or_else(Handled::from)
+}
+
+async fn respond(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandlerResult {
     if let Some(denied) = rights::denial(ctx, call)? {
         return large_responses::hold(ctx, call, denied, None).await;
     }
     let reserved = large_responses::reserve(ctx, call).await?;
-    let handled = match ctx.broker.faults() {
-        None => dispatch(ctx, call).await?,
-        Some(faults) => faults::handle(ctx, call, faults).await?,
-    };
+    let handled = handler.await?;
     if matches!(handled, Handled::Short(_)) {
         return Ok(handled);
     }

@@ -275,6 +275,12 @@ impl<'a> Validator<'a> {
 
     /// Finds partitions that are listed more than once. All their batches are refused, as no order is defined (T-317).
     fn repeated(&self, request: &ProduceRequest<'_>, rights: Rights<'_>) -> SortedSet<PartitionId> {
+        if let [TopicData { partitions, .. }] = request.topics.as_slice()
+            && (partitions.is_sorted_by(|one, next| one.index < next.index)
+                || partitions.is_sorted_by(|one, next| one.index > next.index))
+        {
+            return SortedSet::new();
+        }
         let mut all = SmallVec::<[PartitionId; 8]>::new();
         for data in &request.topics {
             let Ok(topic) = self.find(data, rights) else { continue };

@@ -44,8 +44,10 @@ pub(super) struct Rights<'a> {
 
 impl Call {
     pub(super) fn rights<'a>(&'a self, ctx: &'a Ctx) -> Rights<'a> {
+        static ALL: Permissions = Permissions::unrestricted();
         let current = || ctx.broker.permissions(self.peer.principal(), self.peer.address.ip());
-        Rights { ctx, call: self, permissions: self.checked.permissions.get_or_init(current) }
+        let permissions = if ctx.broker.authorizes() { self.checked.permissions.get_or_init(current) } else { &ALL };
+        Rights { ctx, call: self, permissions }
     }
 }
 

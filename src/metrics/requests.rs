@@ -7,7 +7,7 @@ use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
 use super::series::{Counters, Histograms, Registrar};
 use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
-use crate::engine::{Refusal, SortedMap};
+use crate::engine::Refusal;
 
 /// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";
@@ -21,7 +21,8 @@ struct Api {
 
 #[derive(Debug)]
 pub(super) struct Requests {
-    apis: SortedMap<i16, Api>,
+    /// By API key.
+    apis: Vec<Option<Api>>,
     unknown: Api,
     errors: IntCounterVec,
     queue: Histogram,
@@ -44,7 +45,8 @@ impl Requests {
             let requests = requests.get_metric_with_label_values(&[name])?;
             Ok(Api { name, requests, duration: duration.get_metric_with_label_values(&[name])? })
         };
-        let known = apis.iter().map(|(key, name)| Ok((*key, api(name)?))).collect::<Result<_, Error>>()?;
+        let of_key = |key: i16| apis.iter().find(|(known, _)| *known == key).map(|(_, name)| api(name)).transpose();
+        let known = (0..=apis.iter().map(|(key, _)| *key).max().unwrap_or(0)).map(of_key).collect::<Result<_, _>>()?;
         let queue = "Time that requests waited for memory before they were read (net.request_memory_bytes)";
         let queue = registrar.histogram("request_queue_seconds", queue, BUCKETS)?;
         let denials = "Requests that ACLs denied as a whole or in part, by the type of the first resource denied";
@@ -55,7 +57,7 @@ impl Requests {
     }
 
     fn api(&self, key: i16) -> &Api {
-        self.apis.get(&key).unwrap_or(&self.unknown)
+        usize::try_from(key).ok().and_then(|key| self.apis.get(key)?.as_ref()).unwrap_or(&self.unknown)
     }
 }
 

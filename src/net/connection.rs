@@ -134,7 +134,7 @@ impl Wake for PartWaker {
 /// or make Tokio wake a second worker thread.
 async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> (usize, T) {
     let woken = Arc::new(Mutex::new(Woken { parts: u8::MAX, task: None }));
-    let wakers = [1, 2, 4].map(|bit| (bit, Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit)))));
+    let wakers = [1, 2, 4].map(|bit| Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit))));
     poll_fn(|task| {
         for _ in 0..MAX_POLLS {
             let due = {
@@ -145,11 +145,15 @@ async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) 
             if due == 0 {
                 return Poll::Pending;
             }
-            for (at, (part, (bit, waker))) in parts.iter_mut().zip(&wakers).enumerate() {
-                if due & bit != 0
-                    && let Poll::Ready(output) = part.as_mut().poll(&mut Context::from_waker(waker))
-                {
-                    return Poll::Ready((at, output));
+            let mut poll = |at: usize| match (parts.get_mut(at), wakers.get(at)) {
+                (Some(part), Some(waker)) if due & (1 << at) != 0 => {
+                    part.as_mut().poll(&mut Context::from_waker(waker)).map(|output| (at, output))
+                }
+                _ => Poll::Pending,
+            };
+            for at in 0..3 {
+                if let ready @ Poll::Ready(_) = poll(at) {
+                    return ready;
                 }
             }
         }

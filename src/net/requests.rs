@@ -27,6 +27,10 @@ use tokio::time::Instant;
 /// stream while a request is waiting.
 const READ_AHEAD_BYTES: usize = 8 << 10;
 
+/// The size of that buffer once a connection has sent a Produce that fits only into this. Such a frame then takes one
+/// read, and takes the buffer over instead of being copied.
+const WIDE_READ_AHEAD_BYTES: usize = 2 * READ_AHEAD_BYTES;
+
 /// The length, API key and version, which are enough to classify a frame.
 const PREFIX_BYTES: usize = LENGTH_BYTES + 4;
 
@@ -80,6 +84,11 @@ fn is_unacked(request: &Incoming) -> bool {
 fn is_light(api: Api, length: usize) -> bool {
     let writes = [Api::Produce, Api::AddPartitionsToTxn, Api::AddOffsetsToTxn, Api::TxnOffsetCommit, Api::EndTxn];
     length <= LIGHT_FRAME_BYTES && (writes.contains(&api) || api == Api::Heartbeat)
+}
+
+/// See [`WIDE_READ_AHEAD_BYTES`].
+fn is_wide(api: Api, length: usize) -> bool {
+    api == Api::Produce && (READ_AHEAD_BYTES..=WIDE_READ_AHEAD_BYTES - LENGTH_BYTES).contains(&length)
 }
 
 /// Reads requests until the connection closes, and passes each one on when it may start. A frame stays in the socket until
@@ -177,7 +186,11 @@ async fn read_request<R: AsyncRead + Unpin>(
     kind: FrameKind,
 ) -> Result<FrameAction, CloseReason> {
     let is_long = matches!(kind, FrameKind::LongProduce(_));
-    let capacity = if is_long { KEPT_BYTES } else { length };
+    let capacity = match kind {
+        FrameKind::LongProduce(_) => KEPT_BYTES,
+        FrameKind::Request(..) | FrameKind::UnknownApiVersions if is_wide(kind.api(), length) => WIDE_READ_AHEAD_BYTES,
+        FrameKind::Request(..) | FrameKind::UnknownApiVersions => length,
+    };
     let pool = net.budget.for_frame(capacity);
     let (memory, queued) = match pool.try_take(capacity) {
         Some(memory) => (memory, Duration::ZERO),
@@ -190,7 +203,10 @@ async fn read_request<R: AsyncRead + Unpin>(
     let (frame, unbound) = match reader.tiny_frame(kind.api(), length) {
         Some(frame) => (frame, Some(memory)),
         None if is_leased(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
-        None => (memory.bind(reader.frame_in_time(kind, length, net).await?), None),
+        None => match reader.wide_frame(kind.api(), length) {
+            Some(frame) => (memory.bind(frame), None),
+            None => (memory.bind(reader.frame_in_time(kind, length, net).await?), None),
+        },
     };
     let (api, version) = match kind {
         FrameKind::Request(api, version) => (api, version),
@@ -253,6 +269,8 @@ fn shorten(client: Option<&str>) -> String {
 pub(super) struct FrameReader<'a, R> {
     stream: R,
     ahead: BytesMut,
+    /// How many bytes `ahead` may hold.
+    ahead_limit: usize,
     /// See [`TINY_FRAME_BYTES`].
     tiny: BytesMut,
     /// The first client id, which later requests share.
@@ -268,12 +286,22 @@ pub(super) struct FrameReader<'a, R> {
 impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a Presence) -> Self {
         let (ahead, tiny) = Default::default();
-        Self { stream, ahead, tiny, client_id: None, activity, presence, has_waited: false, read_at: Instant::now() }
+        Self {
+            stream,
+            ahead,
+            ahead_limit: READ_AHEAD_BYTES,
+            tiny,
+            client_id: None,
+            activity,
+            presence,
+            has_waited: false,
+            read_at: Instant::now(),
+        }
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.
     async fn fill(&mut self) -> Result<(), CloseReason> {
-        let capacity = READ_AHEAD_BYTES.saturating_sub(self.ahead.len());
+        let capacity = self.ahead_limit.saturating_sub(self.ahead.len());
         self.ahead.reserve(capacity);
         let read = self.stream.read_buf(&mut (&mut self.ahead).limit(capacity)).await;
         self.read_at = self.activity.touch();
@@ -332,7 +360,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     /// found only after the wait.
     async fn disconnected(&mut self) -> CloseReason {
         self.has_waited = true;
-        while self.ahead.len() < READ_AHEAD_BYTES {
+        while self.ahead.len() < self.ahead_limit {
             if let Err(reason) = self.fill().await {
                 return reason;
             }
@@ -348,6 +376,19 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         self.tiny.extend_from_slice(self.ahead.get(LENGTH_BYTES..LENGTH_BYTES + length)?);
         self.consume(LENGTH_BYTES + length);
         Some(self.tiny.split().freeze())
+    }
+
+    /// Takes the read-ahead buffer if it holds just this frame. See [`WIDE_READ_AHEAD_BYTES`].
+    fn wide_frame(&mut self, api: Api, length: usize) -> Option<BytesMut> {
+        if !is_wide(api, length) {
+            return None;
+        }
+        self.ahead_limit = WIDE_READ_AHEAD_BYTES;
+        if self.ahead.len() != LENGTH_BYTES + length || self.ahead.capacity() > WIDE_READ_AHEAD_BYTES {
+            return None;
+        }
+        self.ahead.advance(LENGTH_BYTES);
+        Some(take(&mut self.ahead))
     }
 
     /// An empty buffer is reset, so that the next read finds all of its room.

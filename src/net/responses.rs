@@ -373,9 +373,8 @@ impl AsyncWrite for Socket {
     ) -> Poll<io::Result<usize>> {
         let stream = (*self).as_ref();
         loop {
-            ready!(stream.poll_write_ready(context))?;
             match stream.try_write_vectored(slices) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => ready!(stream.poll_write_ready(context))?,
                 written => return Poll::Ready(written),
             }
         }

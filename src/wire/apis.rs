@@ -70,6 +70,7 @@ macro_rules! apis {
                 }
             }
 
+            #[inline]
             pub const fn versions(self) -> Versions {
                 match self {
                     $(Self::$name => Versions {

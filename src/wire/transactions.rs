@@ -1,4 +1,4 @@
-//! Reads AddPartitionsToTxn and EndTxn in place, and writes their responses.
+//! Reads AddPartitionsToTxn, AddOffsetsToTxn and EndTxn in place, and writes their responses.
 
 use smallvec::SmallVec;
 
@@ -53,6 +53,27 @@ impl<'a> AddPartitions<'a> {
 }
 
 const NO_THROTTLE: [u8; 4] = [0; 4];
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct AddOffsets<'a> {
+    pub transactional_id: &'a str,
+    pub producer: Producer,
+    pub group: &'a str,
+}
+
+impl<'a> AddOffsets<'a> {
+    pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
+        let mut from = FieldReader::new(Api::AddOffsetsToTxn, version, body);
+        Ok(Self { transactional_id: from.text()?, producer: from.producer()?, group: from.text()? })
+    }
+
+    pub fn response(version: i16, code: i16) -> Vec<u8> {
+        let mut out = FieldWriter::new(Api::AddOffsetsToTxn, version);
+        out.fixed(NO_THROTTLE);
+        out.fixed(code.to_be_bytes());
+        out.end()
+    }
+}
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct EndTxn<'a> {

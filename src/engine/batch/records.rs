@@ -130,31 +130,36 @@ fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<Field, Reco
 /// Reads a zigzag-encoded 32-bit integer.
 #[inline(always)]
 pub(super) fn varint<S: ByteSource>(source: &mut S) -> Result<i32, RecordsError> {
-    let (mut value, mut shift) = (0_u32, 0_u32);
-    while shift < u32::BITS {
-        let byte = source.byte()?;
-        value |= u32::from(byte & 0x7f).wrapping_shl(shift);
-        if byte & 0x80 == 0 {
-            return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
-        }
-        shift = shift.wrapping_add(7);
-    }
-    Err(RecordsError::Record)
+    let [low @ .., _, _, _, _] = unsigned(source, u32::BITS)?.to_le_bytes();
+    let value = u32::from_le_bytes(low);
+    Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg())
 }
 
 /// Reads a zigzag-encoded 64-bit integer.
 #[inline(always)]
 pub(super) fn varlong<S: ByteSource>(source: &mut S) -> Result<i64, RecordsError> {
-    let (mut value, mut shift) = (0_u64, 0_u32);
-    while shift < u64::BITS {
-        let byte = source.byte()?;
-        value |= u64::from(byte & 0x7f).wrapping_shl(shift);
-        if byte & 0x80 == 0 {
-            return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
-        }
-        shift = shift.wrapping_add(7);
+    let value = unsigned(source, u64::BITS)?;
+    Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg())
+}
+
+/// Reads seven bits from each byte, in at most as many bytes as `bits` need. Nearly all values have one or two.
+#[inline(always)]
+fn unsigned<S: ByteSource>(source: &mut S, bits: u32) -> Result<u64, RecordsError> {
+    let first = u64::from(source.byte()?);
+    if first < 0x80 {
+        return Ok(first);
     }
-    Err(RecordsError::Record)
+    let (mut byte, mut shift) = (u64::from(source.byte()?), 7_u32);
+    let mut value = first & 0x7f;
+    while byte >= 0x80 {
+        value |= (byte & 0x7f).wrapping_shl(shift);
+        shift = shift.wrapping_add(7);
+        if shift >= bits {
+            return Err(RecordsError::Record);
+        }
+        byte = u64::from(source.byte()?);
+    }
+    Ok(value | byte.wrapping_shl(shift))
 }
 
 #[cfg(test)]

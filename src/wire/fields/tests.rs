@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use crate::engine::{Outcome, Producer};
 use crate::wire::produce::{PartitionResponse, ProduceRequest};
-use crate::wire::transactions::{AddPartitions, EndTxn};
+use crate::wire::transactions::{AddOffsets, AddPartitions, EndTxn};
 use crate::wire::{Api, Malformed};
 
 const PRODUCER: Producer = Producer { id: 1 << 40, epoch: 300 };
@@ -34,6 +34,21 @@ fn name(length: usize) -> TopicName {
 
 fn id() -> messages::TransactionalId {
     StrBytes::from("zähler").into()
+}
+
+#[test]
+fn add_offsets_agrees_with_the_codec() {
+    for version in 0..=Api::AddOffsetsToTxn.versions().highest {
+        let request = messages::AddOffsetsToTxnRequest::default()
+            .with_transactional_id(id())
+            .with_producer_id(PRODUCER.id.into())
+            .with_producer_epoch(PRODUCER.epoch)
+            .with_group_id(StrBytes::from("readers").into());
+        let wanted = AddOffsets { transactional_id: "zähler", producer: PRODUCER, group: "readers" };
+        assert_eq!(AddOffsets::read(version, &encoded(&request, version)), Ok(wanted));
+        let response = messages::AddOffsetsToTxnResponse::default().with_error_code(90);
+        assert_eq!(AddOffsets::response(version, 90), encoded(&response, version));
+    }
 }
 
 #[test]
