@@ -7,24 +7,26 @@
 use std::borrow::Borrow;
 
 use crate::engine::SortedMap;
-use crate::engine::sorted::Entry;
+use crate::engine::sorted::{Entry, Hint};
 
 #[derive(Debug, Clone)]
 pub struct Layered<K, V> {
     base: SortedMap<K, V>,
     uncommitted: SortedMap<K, Option<V>>,
+    /// The checks of one request look up the same key several times.
+    last_read: Hint,
 }
 
 impl<K: Ord + Clone, V: Clone> Default for Layered<K, V> {
     fn default() -> Self {
-        Self { base: SortedMap::new(), uncommitted: SortedMap::new() }
+        Self { base: SortedMap::new(), uncommitted: SortedMap::new(), last_read: Hint::default() }
     }
 }
 
 impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
     /// Builds a table of committed rows.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(rows: I) -> Self {
-        Self { base: rows.into_iter().collect(), uncommitted: SortedMap::new() }
+        Self { base: rows.into_iter().collect(), uncommitted: SortedMap::new(), last_read: Hint::default() }
     }
 }
 
@@ -47,7 +49,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         // Most tables are unchanged in most turns.
         match if self.uncommitted.is_empty() { None } else { self.uncommitted.get(key) } {
             Some(row) => row.as_ref(),
-            None => self.base.get(key),
+            None => self.base.get_hinted(key, &self.last_read),
         }
     }
 
@@ -57,6 +59,14 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
             Some(row) => row.as_mut(),
             None => self.base.get_mut(key),
         }
+    }
+
+    /// Removes a row that is never stored. `discard` does not bring it back.
+    pub fn remove_unstored(&mut self, key: &K) {
+        if self.has_changes() {
+            self.uncommitted.remove(key);
+        }
+        self.base.remove(key);
     }
 
     /// Returns the row as of the last commit.

@@ -62,7 +62,7 @@ pub enum Event<'a> {
     /// The transaction is over for its producer, and the id is free.
     Completed { decision_id: u64, now: Now },
     /// No marker is in progress any more. `all_synced` is false if one was deferred for a damaged partition.
-    Finished { decision_id: u64, all_synced: bool, now: Now },
+    Finished { number: u64, decision_id: u64, all_synced: bool, now: Now },
 
     /// A transaction was open at startup. This takes the place of `Begun`.
     FoundOpen { id: &'a TransactionalId, producer: Producer, ongoing: &'a Ongoing },
@@ -155,7 +155,8 @@ impl Events {
         Self { history, ..self }
     }
 
-    /// Passes an event to every reader.
+    /// Passes an event to every reader. It is part of each caller, where only the code for that kind of event remains.
+    #[inline(always)]
     pub fn emit(&self, event: &Event<'_>) {
         metrics::record(&self.metrics, &self.timers, event);
         // A log line looks up its trace id, so it must be written before the event closes that trace.
@@ -212,6 +213,7 @@ impl Events {
         self.fencings.log_suppressed(now);
     }
 
+    #[inline(never)]
     #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
     fn log(&self, event: &Event<'_>) {
         match event {

@@ -34,6 +34,8 @@ use crate::store::space::{Space, SpaceLevel};
 const LAZY: Duration = Duration::from_millis(100);
 /// Files are settled after this long even if little was written.
 const SETTLE: Duration = Duration::from_secs(5);
+/// A group with this many entries shows that several producers are busy. Rounds hold turns back while it is written.
+const SHARED_ENTRIES: usize = 4;
 
 /// Flushes every commit that `meta.db` has written so far.
 pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
@@ -303,12 +305,20 @@ impl GroupCommit {
         while let Some(group) = self.await_group()
             && router.failure().is_none()
         {
-            let mut stands_in = false;
+            let (is_shared, mut stands_in) = (group.entry_count() >= SHARED_ENTRIES, false);
+            if is_shared {
+                router.rounds.begin_flush();
+            }
             self.write(&group, &mut buffer, |outbox| {
                 let is_idle = !self.state.lock().is_awaited();
                 stands_in |= is_idle && router.rounds.replace_thread();
                 router.deliver_all(outbox);
             })?;
+            if is_shared {
+                // The responses go first, so that the requests which arrive meanwhile join the next group.
+                stands_in.then(|| runner.round());
+                router.rounds.end_flush();
+            }
             if stands_in {
                 runner.stand_in();
             }

@@ -27,6 +27,7 @@ use crate::runtime::partition::ownerless::reply_gone;
 use crate::runtime::partition::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS, excludes_transactions, is_full};
 use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
+use crate::runtime::rounds::Urgency;
 use crate::runtime::router::Router;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
@@ -48,12 +49,15 @@ pub struct Slot {
 
 impl Slot {
     fn take_messages(&self) -> Vec<PartitionMessage> {
-        std::mem::take(&mut self.mailbox.lock().messages)
+        let mut mailbox = self.mailbox.lock();
+        mailbox.is_in_turn = true;
+        std::mem::take(&mut mailbox.messages)
     }
 
     /// Takes the first messages, as far as they are light together.
     fn take_light(&self) -> Vec<PartitionMessage> {
         let (mut mailbox, mut bytes) = (self.mailbox.lock(), 0_usize);
+        mailbox.is_in_turn = true;
         let is_too_much = |message: &PartitionMessage| {
             bytes = bytes.saturating_add(message.light_bytes().unwrap_or(usize::MAX));
             bytes > SMALL_BYTES
@@ -69,11 +73,13 @@ impl Slot {
         let mut mailbox = self.mailbox.lock();
         let later = std::mem::replace(&mut mailbox.messages, messages);
         mailbox.messages.extend(later);
+        mailbox.is_in_turn = false;
     }
 
     /// Ends a turn. The slot stays scheduled if messages have arrived meanwhile.
     fn release(&self) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
+        mailbox.is_in_turn = false;
         if mailbox.messages.is_empty() {
             mailbox.scheduled = Scheduled::No;
         }
@@ -120,6 +126,8 @@ enum Work {
 struct Mailbox {
     messages: Vec<PartitionMessage>,
     scheduled: Scheduled,
+    /// Whether a thread has taken messages that it may not have handled yet.
+    is_in_turn: bool,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
@@ -384,12 +392,26 @@ impl Partitions {
         };
         if matches!(message, PartitionMessage::Grant(_)) && !slot.shared.is_unloaded() {
             // A grant has no effect before the next message, so it shares that one's turn.
-            slot.mailbox.lock().push(message);
-        } else if message.light_bytes().is_none_or(|bytes| bytes > SMALL_BYTES) {
+            return slot.mailbox.lock().push(message);
+        }
+        let is_light = message.light_bytes().is_some_and(|bytes| bytes <= SMALL_BYTES);
+        let urgency = if is_light && message.awaits_flush() { Urgency::NextFlush } else { Urgency::Now };
+        if !is_light {
             self.schedule(&slot, message);
         } else if slot.enqueue(message) != Scheduled::Yes {
-            self.queue_light(&slot, router);
+            return self.queue_light(&slot, urgency, router);
         }
+        // The partition may be queued for a round that waits for a flush.
+        if urgency == Urgency::Now {
+            router.rounds.hurry_partitions();
+        }
+    }
+
+    /// See [`Lifecycle::try_seal`]. The call never waits for a turn.
+    pub fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<Offset> {
+        let slot = self.slot(part)?;
+        let mailbox = slot.mailbox.lock();
+        slot.lifecycle.try_lock().filter(|_| !mailbox.is_in_turn)?.try_seal(&mailbox.messages, producer_id, number)
     }
 
     /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
@@ -415,8 +437,8 @@ impl Partitions {
         self.queue(pool).push(Work::Turn(Arc::clone(slot)));
     }
 
-    fn queue_light(&self, slot: &Arc<Slot>, router: &Router) {
-        if !router.rounds.offer_partition(slot) {
+    fn queue_light(&self, slot: &Arc<Slot>, urgency: Urgency, router: &Router) {
+        if !router.rounds.offer_partition(slot, urgency) {
             self.queue_turn(slot);
         }
     }
@@ -442,7 +464,7 @@ impl Partitions {
             Err(error) => return router.broken(&error),
         }
         if slot.release() == Scheduled::Yes {
-            self.queue_light(slot, router);
+            self.queue_light(slot, Urgency::Now, router);
         }
     }
 

@@ -67,18 +67,14 @@ impl CoordinatorState {
 
     /// Records that the id's producer added to its transaction or bumped its own epoch.
     pub fn record_client(&mut self, id: &TransactionalId, client: &Arc<TxnClient>, now: Now) {
-        let known = self.clients.get(id);
-        let next = match known.filter(|known| known.client == *client && known.owns_id) {
-            Some(known) => LastClient { seen_wall_ms: now.wall_ms, ..known.clone() },
-            None => LastClient {
-                client: Arc::clone(client),
-                seen_wall_ms: now.wall_ms,
-                owns_id: true,
-                takeover: known.and_then(|known| known.takeover.clone()),
-                row_state: ClientRowState::InMemory,
-            },
+        let (takeover, row_state) = match self.clients.get_mut_unstored(id) {
+            Some(known) if known.client == *client && known.owns_id && known.row_state == ClientRowState::Stored => {
+                return known.seen_wall_ms = now.wall_ms;
+            }
+            known => (known.and_then(|known| known.takeover.clone()), ClientRowState::InMemory),
         };
-        self.put_client(id, next);
+        let (client, seen_wall_ms) = (Arc::clone(client), now.wall_ms);
+        self.put_client(id, LastClient { client, seen_wall_ms, owns_id: true, takeover, row_state });
     }
 
     /// Records that `client` initialized the id. Returns the previous client, unless it is the same connection.

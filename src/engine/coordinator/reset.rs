@@ -16,8 +16,9 @@ pub struct ResetSummary {
     pub groups: usize,
     /// The removed ids that had an open transaction, each with the transaction's number.
     pub open: Vec<(TransactionalId, u64)>,
-    /// The ids with pending markers, each with its decision id. These decisions now count as completed.
-    pub decisions: Vec<(TransactionalId, u64)>,
+    /// The ids with pending markers, each with its transaction's number and its decision id. These decisions now count as
+    /// completed.
+    pub decisions: Vec<(TransactionalId, u64, u64)>,
 }
 
 impl CoordinatorState {
@@ -37,9 +38,10 @@ impl CoordinatorState {
         self.next_catalog = Some(Arc::new(Catalog::default()));
         let groups = self.remove_all_groups();
         let open = self.remove_open_transactions();
-        let decisions: Vec<(TransactionalId, u64)> =
-            self.pending_markers.iter().map(|(decision_id, decision)| (decision.id.clone(), *decision_id)).collect();
-        for (id, decision_id) in &decisions {
+        let decisions: Vec<(TransactionalId, u64, u64)> = (self.pending_decisions())
+            .map(|(decision_id, decision)| (decision.id.clone(), decision.number, decision_id))
+            .collect();
+        for (id, _, decision_id) in &decisions {
             self.remove_pending_markers(*decision_id);
             self.completing.remove(id.clone());
         }

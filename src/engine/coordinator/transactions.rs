@@ -446,7 +446,7 @@ impl CoordinatorState {
         for (key, committed) in &offsets {
             self.publish_offset(key, committed);
         }
-        self.completing.remove(id);
+        self.completing.remove_unstored(&id);
         true
     }
 

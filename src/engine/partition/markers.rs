@@ -56,17 +56,17 @@ impl Grants {
         }
     }
 
-    fn set_state(&mut self, producer_id: i64, txn_no: u64, state: GrantState) {
-        if let Some(known) = self.0.get_mut(&producer_id).filter(|known| known.grant.txn_no == txn_no) {
-            known.state = state;
-        }
+    /// Returns whether there is such a grant.
+    fn set_state(&mut self, producer_id: i64, txn_no: u64, state: GrantState) -> bool {
+        let known = self.0.get_mut(&producer_id).filter(|known| known.grant.txn_no == txn_no);
+        known.map(|known| known.state = state).is_some()
     }
 
     /// Removes the grant if it belongs to the marker's transaction or has a lower epoch.
     fn close(&mut self, marker: Producer, txn_no: Option<u64>) {
         let ends = |known: &GrantEntry| txn_no == Some(known.grant.txn_no) || known.grant.producer.epoch < marker.epoch;
-        if self.0.get(&marker.id).is_some_and(ends) {
-            self.0.remove(&marker.id);
+        if let Some(kept) = self.0.remove(&marker.id).filter(|known| !ends(known)) {
+            self.0.insert(marker.id, kept);
         }
     }
 }
@@ -129,6 +129,14 @@ impl Partition {
         self.grants.insert(grant);
     }
 
+    /// Takes over the grants, with their seals, from the state before a reload.
+    pub fn take_grants_of(&mut self, before: &Self) {
+        for GrantEntry { grant, state } in before.grants.0.values() {
+            self.grant(grant.clone());
+            self.grants.set_state(grant.producer.id, grant.txn_no, *state);
+        }
+    }
+
     /// Backdates the producer's open transaction to the start time that the coordinator has stored.
     pub fn set_txn_start(&mut self, producer_id: i64, wall_ms: i64) {
         if let Some(first) = self.producers.get(&producer_id).and_then(|entry| entry.open) {
@@ -136,11 +144,10 @@ impl Partition {
         }
     }
 
-    /// Closes the transaction's grant to new batches and returns the log end. All of the transaction's records are
-    /// below that offset. If there is no such grant, nothing changes.
-    pub fn seal(&mut self, producer_id: i64, txn_no: u64) -> Offset {
-        self.grants.set_state(producer_id, txn_no, GrantState::Sealed);
-        self.log_end
+    /// Closes the transaction's grant to new batches, so that all of its records are below the log end. Returns false
+    /// and changes nothing if there is no such grant.
+    pub fn seal(&mut self, producer_id: i64, txn_no: u64) -> bool {
+        self.grants.set_state(producer_id, txn_no, GrantState::Sealed)
     }
 
     /// Whether all records of the producer's open transaction are below `offset`.

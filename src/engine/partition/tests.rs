@@ -118,7 +118,10 @@ fn check(story: &str, steps: &[Step]) {
                 assert_eq!(same, !matches!(got, At(_)), "{place}: T-359, X-95");
             }
             Give(epoch, txn_no) => partition.grant(give(epoch, txn_no)),
-            Seal(txn_no, end) => assert_eq!(partition.seal(P, txn_no), end, "{place}"),
+            Seal(txn_no, end) => {
+                partition.seal(P, txn_no);
+                assert_eq!(partition.log_end(), end, "{place}");
+            }
             Unseal(txn_no) => partition.unseal(P, txn_no),
             End(epoch, txn_no) | Abort(epoch, txn_no) => {
                 let request = MarkerRequest {

@@ -10,6 +10,7 @@
 )]
 
 use std::borrow::Borrow;
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::{Bound, Index, RangeBounds};
@@ -36,11 +37,15 @@ const KEPT_ENTRIES: usize = 16;
 const SCANNED_ENTRIES: usize = 8;
 
 /// Where an entry is, or would be inserted. The last chunk has the number `earlier.len()`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
     chunk: usize,
     at: usize,
 }
+
+/// See [`SortedMap::get_hinted`]. An outdated hint costs only a comparison.
+#[derive(Debug, Default, Clone)]
+pub struct Hint(Cell<Position>);
 
 impl Position {
     const FIRST: Self = Self { chunk: 0, at: 0 };
@@ -365,6 +370,20 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         Some(self.get_key_value(key)?.1)
+    }
+
+    /// Like [`get`](Self::get), but first tries the entry that the last call with this hint has found.
+    #[inline]
+    pub fn get_hinted<Q: Ord + ?Sized>(&self, key: &Q, hint: &Hint) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        let entry = |Position { chunk, at }| self.chunk(chunk).get(at);
+        if let Some((_, value)) = entry(hint.0.get()).filter(|(known, _)| known.borrow().cmp(key).is_eq()) {
+            return Some(value);
+        }
+        hint.0.set(self.find(key).ok()?);
+        entry(hint.0.get()).map(|(_, value)| value)
     }
 
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>

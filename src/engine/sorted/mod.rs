@@ -12,6 +12,6 @@ mod sort;
 #[cfg(test)]
 mod tests;
 
-pub use map::{Entry, SortedMap};
+pub use map::{Entry, Hint, SortedMap};
 pub use set::SortedSet;
 pub use sort::{sort_by, sort_by_key};

@@ -1,6 +1,6 @@
 //! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
 
-use super::end_txn::EndRequest;
+use super::end_txn::SealRound;
 use super::waiting::WaitingRequest;
 use super::{Coordinator, CoordinatorTurn};
 use crate::engine::coordinator::reset::ResetSummary;
@@ -65,11 +65,7 @@ pub(super) struct CatalogChange {
 #[derive(Debug)]
 pub(super) enum AfterCommit {
     /// Starts or joins a seal round.
-    StartEnding {
-        id: TransactionalId,
-        number: u64,
-        request: EndRequest,
-    },
+    StartEnding(SealRound),
     Decided {
         id: TransactionalId,
         decision: Decision,
@@ -101,7 +97,6 @@ impl Coordinator {
         changes: &mut Option<CatalogChange>,
         turn: &mut CoordinatorTurn,
     ) {
-        turn.at_once.reserve(effects.at_once.len() + 2 * effects.step_ends.len());
         let (mut at_once, mut held) = (effects.at_once.drain(..), effects.held.drain(..));
         let (mut actions, mut done) = (effects.after_commit.drain(..), [0; 3]);
         for end in effects.step_ends.drain(..).chain([[usize::MAX; 3]]) {
@@ -120,7 +115,7 @@ impl Coordinator {
 
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         match action {
-            AfterCommit::StartEnding { id, number, request } => self.start_seal_round(&id, number, request, now, turn),
+            AfterCommit::StartEnding(round) => self.seal_after_commit(round, now, turn),
             AfterCommit::Decided { id, decision, resolution, next } => {
                 self.on_decided(&id, decision, resolution, next, turn)
             }

@@ -13,7 +13,8 @@
 //!    `request_end` with an abort that raises the epoch. From here on nothing can be added to the transaction.
 //! 2. **Seal.** `start_seal_round` sends `Seal` to each partition. `PartitionOwner::handle` closes the grant, so no
 //!    later batch belongs to the transaction. The partition reports its log end to `on_sealed`, and whether the log is
-//!    on disk up to there. Seals decide nothing and can be undone.
+//!    on disk up to there. Seals decide nothing and can be undone. An idle partition that has flushed the
+//!    transaction's records is sealed without messages, so steps 1 to 3 usually take one turn (`early_end.rs`).
 //! 3. **Decide.** `decide` calls `CoordinatorState::decide`, and `store_steps` writes the outcome, the transaction's
 //!    offsets and the list of pending markers in one SQLite commit. That commit is the point of no return. Then
 //!    `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
@@ -33,9 +34,10 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
-use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step};
+use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::partition::TxnProtocol;
+use crate::engine::sorted::Entry;
 use crate::engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
@@ -125,7 +127,7 @@ impl Coordinator {
         effects: &mut Effects,
     ) {
         self.ending_this_turn.insert(number);
-        effects.after_commit.push(AfterCommit::StartEnding { id: id.clone(), number, request });
+        effects.after_commit.push(AfterCommit::StartEnding(SealRound { id: id.clone(), number, request }));
     }
 
     /// Whether the id's transaction is being sealed, has pending markers, or has an end request from earlier in this
@@ -151,6 +153,14 @@ impl Coordinator {
 
 // ---- 2. Seal ----
 
+/// A validated request to end transaction `number`.
+#[derive(Debug)]
+pub(super) struct SealRound {
+    pub(super) id: TransactionalId,
+    pub(super) number: u64,
+    pub(super) request: EndRequest,
+}
+
 /// An open transaction between the first request to end it and the decision.
 #[derive(Debug)]
 pub(super) struct Ending {
@@ -170,77 +180,90 @@ pub(super) struct Ending {
 }
 
 impl Coordinator {
-    /// Sends `Seal` to every partition of transaction `number`, or joins the round in progress. The transaction's
-    /// timeout keeps running during a client's request, and is paused by a request that fences.
+    /// Seals the transaction in all its partitions, or joins the round in progress. Returns the round if its decision
+    /// is ready. The transaction's timeout keeps running during a client's request, and is paused by a request that fences.
     pub(super) fn start_seal_round(
         &mut self,
-        id: &TransactionalId,
-        number: u64,
-        request: EndRequest,
+        SealRound { id, number, request }: SealRound,
         now: Now,
+        try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
-    ) {
-        let Resolution { outcome, cause, .. } = request.resolution;
-        let fences = cause != EndCause::Client;
-        if let Some(ending) = self.endings.get_mut(id).filter(|ending| ending.number == number) {
-            let differs = |earlier: &EndRequest| {
-                earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != outcome
-            };
-            if fences {
-                self.state.pause_timeout(id);
-                self.events.emit(&Event::EndRequested { number, outcome, cause });
-            }
-            if !fences && ending.requests.iter().any(differs) {
-                refuse(turn, &request, Refusal::ConcurrentTransactions);
-            } else {
-                ending.requests.push(request);
-                let ready = ending.ready_decision().is_some();
-                self.decide_soon(id, ready, turn);
-            }
-            return;
+    ) -> Option<&mut Ending> {
+        if self.endings.get(&id).is_some_and(|ending| ending.number == number) {
+            return self.join_seal_round(&id, request, turn);
         }
-        let Some((producer_id, parts)) = self.state.txns.get(id).and_then(|txn| {
+        let Some((producer_id, parts)) = self.state.txns.get(&id).and_then(|txn| {
             let ongoing = txn.ongoing().filter(|ongoing| ongoing.number == number)?;
             Some((txn.producer.id, Arc::clone(&ongoing.parts)))
         }) else {
             refuse(turn, &request, Refusal::ConcurrentTransactions);
-            return;
+            return None;
         };
-        if fences {
-            self.state.pause_timeout(id);
+        let Resolution { outcome, cause, .. } = request.resolution;
+        if cause != EndCause::Client {
+            self.state.pause_timeout(&id);
         }
         self.events.emit(&Event::EndRequested { number, outcome, cause });
         self.rounds = self.rounds.saturating_add(1);
-        let round = self.rounds;
-        let skips_seals = is_in(Bug::DecisionAtReceipt);
-        for part in parts.iter().filter(|_| !skips_seals) {
-            let message = PartitionMessage::Seal { id: id.clone(), producer_id, number, round };
-            turn.at_once.push(Outgoing::Partition(*part, message));
+        let (round, mut seals) = (self.rounds, SortedMap::new());
+        for &part in parts.iter() {
+            let end =
+                if is_in(Bug::DecisionAtReceipt) { Some(Offset::MAX) } else { try_seal(part, producer_id, number) };
+            seals.extend([(part, end.map_or(SealState::Requested, SealState::Durable))]);
+            if end.is_some() {
+                self.events.emit(&Event::Sealed { number, part });
+            } else {
+                let seal = PartitionMessage::Seal { id: id.clone(), producer_id, number, round };
+                turn.at_once.push(Outgoing::Partition(part, seal));
+            }
         }
-        let state = if skips_seals { SealState::Durable(Offset::MAX) } else { SealState::Requested };
-        let seals = parts.iter().map(|part| (*part, state)).collect();
-        let (requests, requested_mono_ms) = ([request].into(), now.mono_ms);
         let ending = Ending {
             number,
             round,
             producer_id,
             seals,
-            requests,
+            requests: [request].into(),
             deciding_turn: 0,
             retry_mono_ms: None,
             tries: 0,
-            requested_mono_ms,
+            requested_mono_ms: now.mono_ms,
         };
-        self.endings.insert(id.clone(), ending);
-        self.decide_soon(id, skips_seals || parts.is_empty(), turn);
+        let ending = match self.endings.entry(id) {
+            Entry::Vacant(place) => place.insert(ending),
+            Entry::Occupied(stale) => {
+                *stale = ending;
+                stale
+            }
+        };
+        Some(ending).filter(|ending| ending.ready_decision().is_some())
     }
 
-    /// Schedules another turn for a decision that became ready after this turn's commit.
-    fn decide_soon(&mut self, id: &TransactionalId, ready: bool, turn: &mut CoordinatorTurn) {
-        if ready {
-            if let Some(ending) = self.endings.get_mut(id) {
-                ending.retry_mono_ms = Some(i64::MIN);
-            }
+    fn join_seal_round(
+        &mut self,
+        id: &TransactionalId,
+        request: EndRequest,
+        turn: &mut CoordinatorTurn,
+    ) -> Option<&mut Ending> {
+        let (ending, Resolution { outcome, cause, .. }) = (self.endings.get_mut(id)?, request.resolution);
+        let differs = |earlier: &EndRequest| {
+            earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != outcome
+        };
+        if cause != EndCause::Client {
+            self.state.pause_timeout(id);
+            self.events.emit(&Event::EndRequested { number: ending.number, outcome, cause });
+        } else if ending.requests.iter().any(differs) {
+            refuse(turn, &request, Refusal::ConcurrentTransactions);
+            return None;
+        }
+        ending.requests.push(request);
+        Some(ending).filter(|ending| ending.ready_decision().is_some())
+    }
+
+    /// Starts a seal round after the turn's commit. It uses messages only, because this turn's grants and other messages
+    /// have not reached the partitions yet. A decision that is ready gets another turn.
+    pub(super) fn seal_after_commit(&mut self, round: SealRound, now: Now, turn: &mut CoordinatorTurn) {
+        if let Some(ending) = self.start_seal_round(round, now, &mut |_, _, _| None, turn) {
+            ending.retry_mono_ms = Some(i64::MIN);
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Wake));
         }
     }
@@ -539,6 +562,7 @@ impl Coordinator {
         for decision_id in progressed.drain(..) {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let (id, outcome, all_synced) = (pending.id.clone(), pending.outcome, pending.all_synced());
+            let number = pending.number;
             let completed = self.state.complete_if_ready(decision_id, now);
             if completed {
                 self.events.emit(&Event::Completed { decision_id, now });
@@ -546,7 +570,7 @@ impl Coordinator {
             }
             // A deferred marker may never be written, so traces and the history do not wait for it.
             if all_synced || completed && self.is_deferred(decision_id) {
-                self.events.emit(&Event::Finished { decision_id, all_synced, now });
+                self.events.emit(&Event::Finished { number, decision_id, all_synced, now });
             }
             if all_synced {
                 self.completed.push(decision_id);

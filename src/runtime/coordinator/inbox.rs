@@ -11,7 +11,8 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use super::Coordinator;
 use crate::clock::Clock;
 use crate::engine::Now;
-use crate::runtime::messages::{Command, CoordinatorMessage, StageOffsets};
+use crate::runtime::messages::{Command, CoordinatorMessage};
+use crate::runtime::rounds::Urgency;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
@@ -43,19 +44,13 @@ struct InboxState {
     has_failed: bool,
 }
 
-/// When a round's turn handles the requests that add to a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Additions {
-    /// If there is an EndTxn, they are left for the turn that decides it, so that both share a commit.
-    AfterSeals,
-    Now,
-}
-
 #[derive(Default)]
 struct Messages {
     queue: VecDeque<CoordinatorMessage>,
     /// How many of them are not [light](is_light).
     heavy: usize,
+    /// Whether any is not an EndTxn, which cannot be answered before the next flush anyway.
+    is_urgent: bool,
 }
 
 /// Whether a message belongs to an ordinary transaction and is quick to handle. Some clients send a Heartbeat before each
@@ -69,23 +64,14 @@ fn is_light(message: &CoordinatorMessage) -> bool {
         || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
 }
 
-fn adding_producer(message: &CoordinatorMessage) -> Option<i64> {
-    let CoordinatorMessage::Request(_, command) = message else { return None };
-    let (Command::Add { producer, .. } | Command::StageOffsets(StageOffsets { producer, .. })) = &**command else {
-        return None;
-    };
-    Some(producer.id)
-}
-
-fn ending_producer(message: &CoordinatorMessage) -> Option<i64> {
-    let CoordinatorMessage::Request(_, command) = message else { return None };
-    let Command::EndTxn { producer, .. } = &**command else { return None };
-    Some(producer.id)
+fn is_end_txn(message: &CoordinatorMessage) -> bool {
+    matches!(message, CoordinatorMessage::Request(_, command) if matches!(**command, Command::EndTxn { .. }))
 }
 
 impl Messages {
     fn push(&mut self, message: CoordinatorMessage) {
         self.heavy += usize::from(!is_light(&message));
+        self.is_urgent |= !is_end_txn(&message);
         self.queue.push_back(message);
     }
 
@@ -93,30 +79,17 @@ impl Messages {
         self.heavy == 0
     }
 
-    fn take(&mut self, additions: Additions) -> Vec<CoordinatorMessage> {
-        if additions == Additions::AfterSeals && self.may_postpone_additions() {
-            let mut taken = Vec::with_capacity(self.queue.len());
-            for _ in 0..self.queue.len() {
-                match self.queue.pop_front() {
-                    Some(message) if adding_producer(&message).is_some() => self.queue.push_back(message),
-                    message => taken.extend(message),
-                }
-            }
-            return taken;
-        }
+    fn urgency(&self) -> Urgency {
+        if self.is_urgent { Urgency::Now } else { Urgency::NextFlush }
+    }
+
+    fn take(&mut self) -> Vec<CoordinatorMessage> {
         let taken: Vec<CoordinatorMessage> = self.queue.drain(..self.queue.len().min(MESSAGES_MAX)).collect();
+        self.is_urgent &= !self.queue.is_empty();
         if !self.are_light() {
             self.heavy -= taken.iter().filter(|message| !is_light(message)).count();
         }
         taken
-    }
-
-    /// A producer's own requests keep their order. An addition that it has given up must not follow its abort, or it
-    /// would begin a transaction that nobody ends.
-    fn may_postpone_additions(&self) -> bool {
-        let mut ending = self.queue.iter().filter_map(ending_producer).peekable();
-        let adds = |producer| self.queue.iter().any(|message| adding_producer(message) == Some(producer));
-        self.are_light() && self.queue.len() <= MESSAGES_MAX && ending.peek().is_some() && !ending.any(adds)
     }
 }
 
@@ -133,8 +106,10 @@ impl Inbox {
 
     /// Has the next round take the messages if all are light, and otherwise the coordinator's thread.
     pub fn request_turn(&self, router: &Router) {
-        let are_light = self.state.lock().messages.are_light();
-        if !(are_light && router.rounds.offer_coordinator()) {
+        let state = self.state.lock();
+        let (are_light, urgency) = (state.messages.are_light(), state.messages.urgency());
+        drop(state);
+        if !(are_light && router.rounds.offer_coordinator(urgency)) {
             self.changed.notify_one();
         }
     }
@@ -147,7 +122,7 @@ impl Inbox {
     }
 
     /// Runs a turn on the calling thread, unless it could be long.
-    pub(in crate::runtime) fn turn_in_round(&self, additions: Additions, now: Now, router: &Router) {
+    pub(in crate::runtime) fn turn_in_round(&self, now: Now, router: &Router) {
         let mut state = self.state.lock();
         // If the coordinator's thread has the owner, it checks for messages when its turn ends.
         if state.owner.is_none() || state.messages.queue.is_empty() {
@@ -163,7 +138,7 @@ impl Inbox {
             self.changed.notify_one();
             return;
         };
-        let messages = state.messages.take(additions);
+        let messages = state.messages.take();
         let result = MutexGuard::unlocked(&mut state, || {
             turn(&mut owner, messages, now, router).map_err(|error| router.broken(&error))
         });
@@ -171,7 +146,7 @@ impl Inbox {
         state.has_failed |= result.is_err();
         state.due_mono_ms = owner.deadline_mono_ms().unwrap_or(i64::MAX);
         state.owner = result.is_ok().then_some(owner);
-        let is_left = !state.messages.queue.is_empty() && !router.rounds.offer_coordinator();
+        let is_left = !state.messages.queue.is_empty() && !router.rounds.offer_coordinator(Urgency::Now);
         if is_left || state.has_failed || state.due_mono_ms < state.wakes_mono_ms || state.wakes_mono_ms == i64::MAX {
             self.changed.notify_one();
         }
@@ -210,14 +185,14 @@ impl Inbox {
         let mut state = self.state.lock();
         (state.owner, state.round_turns) = (Some(owner), 0);
         (state.due_mono_ms, state.wakes_mono_ms) = (due_mono_ms, wakes_mono_ms);
-        let may_wait =
-            state.messages.queue.is_empty() || state.messages.are_light() && router.rounds.offer_coordinator();
+        let may_wait = state.messages.queue.is_empty()
+            || state.messages.are_light() && router.rounds.offer_coordinator(Urgency::Now);
         let was_quiet = may_wait && self.changed.wait_for(&mut state, wait).timed_out();
         // From here on a round that returns the owner wakes this thread.
         state.wakes_mono_ms = i64::MAX;
         self.changed.wait_while(&mut state, |state| state.owner.is_none() && !state.has_failed);
         let was_idle = was_quiet && wait == idle && state.round_turns == 0;
-        Some((state.owner.take()?, state.messages.take(Additions::Now), was_idle))
+        Some((state.owner.take()?, state.messages.take(), was_idle))
     }
 }
 
@@ -227,7 +202,8 @@ fn turn(
     now: Now,
     router: &Router,
 ) -> Result<(), StoreError> {
-    let turn = owner.turn(messages, now)?;
+    let turn = owner
+        .turn(messages, now, &mut |part, producer_id, number| router.partitions.try_seal(part, producer_id, number))?;
     router.metrics().coordinator_turned();
     // This is set before any reply is sent, so that a refused client can be given the reason.
     router.set_disk_full(owner.disk_full_reason());
@@ -237,53 +213,4 @@ fn turn(
     }
     router.deliver_all(commits.commit(turn));
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::partition::TxnProtocol;
-    use crate::engine::txn::Addition;
-    use crate::engine::{Outcome, Producer, ReplyTo};
-
-    /// A character names the request (add, end or query), and a digit its producer.
-    fn message(at: usize, name: &str) -> CoordinatorMessage {
-        let (id, producer) = ("id".into(), Producer { id: name[1..].parse().unwrap(), epoch: 0 });
-        let command = match &name[..1] {
-            "a" => Command::Add { id, producer, addition: Addition::Group("g".into()), client: None },
-            "e" => {
-                Command::EndTxn { id, producer, outcome: Outcome::Abort, protocol: TxnProtocol::Classic, client: None }
-            }
-            _ => Command::Query(crate::runtime::messages::StateQuery::Gauges),
-        };
-        CoordinatorMessage::Request(ReplyTo(at as u64), command.into())
-    }
-
-    fn position(message: &CoordinatorMessage) -> usize {
-        let CoordinatorMessage::Request(to, _) = message else { panic!("{message:?}") };
-        usize::try_from(to.0).unwrap()
-    }
-
-    #[test]
-    fn additions_wait_only_for_the_end_of_other_producers() {
-        for (queued, first, second) in [
-            ("a1 e2 a3 e4", "e2 e4", "a1 a3"),
-            ("a1 a2", "a1 a2", ""),
-            ("a1 e2 e1", "a1 e2 e1", ""),
-            ("a1 q0 e2", "a1 q0 e2", ""),
-        ] {
-            let (names, mut messages) = (queued.split(' ').collect::<Vec<_>>(), Messages::default());
-            names.iter().enumerate().for_each(|(at, name)| messages.push(message(at, name)));
-            assert_eq!(messages.are_light(), !queued.contains('q'));
-            let taken = [Additions::AfterSeals, Additions::Now].map(|additions| {
-                messages
-                    .take(additions)
-                    .into_iter()
-                    .map(|message| names[position(&message)])
-                    .collect::<Vec<_>>()
-                    .join(" ")
-            });
-            assert_eq!((taken, messages.are_light()), ([first, second].map(str::to_owned), true), "{queued}");
-        }
-    }
 }

@@ -2,8 +2,8 @@
 //!
 //! [`Coordinator::turn`] handles all messages that have arrived:
 //!
-//! 1. `accept` records the reports of partitions in memory, and makes a [`Step`] of each request. `add_due_steps` adds
-//!    the timers.
+//! 1. `accept` records the reports of partitions in memory, and makes a [`Step`] of each request. An ordinary EndTxn is
+//!    sealed here, so that its step is the decision. `add_due_steps` adds the timers.
 //! 2. `store_steps` runs the steps on an uncommitted layer over the state, and stores their rows in one commit. If the
 //!    commit fails, the layer is discarded.
 //! 3. `apply` (`effects.rs`) executes the [`Effects`] of the steps, and `send_markers` requests the markers that are due.
@@ -20,6 +20,7 @@
 
 pub(super) mod admin;
 mod dispatch;
+mod early_end;
 mod effects;
 mod end_txn;
 mod groups;
@@ -83,6 +84,7 @@ impl CoordinatorSettings {
 ///
 /// - `open_txn.rs`: InitProducerId, AddPartitionsToTxn, the check of a Produce without a grant, TxnOffsetCommit.
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
+/// - `early_end.rs`: the EndTxn requests that are sealed and decided in one turn.
 /// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
@@ -133,6 +135,10 @@ pub enum FlushLevel {
     /// must not bring back a row that refers to them.
     Disk,
 }
+
+/// Given a partition, a producer id and a transaction's number, seals that grant at once if it can. See
+/// [`Lifecycle::try_seal`](crate::runtime::partition::lifecycle::Lifecycle::try_seal).
+pub type TrySeal<'a> = dyn FnMut(PartitionId, i64, u64) -> Option<Offset> + 'a;
 
 /// The output of one turn.
 #[derive(Debug, Default)]
@@ -222,13 +228,20 @@ impl Coordinator {
     ///
     /// # Errors
     /// After `Broken` or `Damaged` the stored state is unknown. The caller must send no reply and restart the process.
-    pub fn turn(&mut self, messages: Vec<CoordinatorMessage>, now: Now) -> Result<CoordinatorTurn, StoreError> {
+    pub fn turn(
+        &mut self,
+        messages: Vec<CoordinatorMessage>,
+        now: Now,
+        try_seal: &mut TrySeal<'_>,
+    ) -> Result<CoordinatorTurn, StoreError> {
         self.turns += 1;
         self.events.log_suppressed(now);
         let (mut turn, written_before) = (CoordinatorTurn::default(), self.store.written());
         let mut steps = Vec::with_capacity(messages.len() + self.completed.len());
+        // An ordinary request leads to a reply and messages for two partitions. Growing the list would cost more.
+        turn.at_once.reserve_exact(3 * messages.len());
         for message in messages {
-            self.accept(message, now, &mut turn, &mut steps);
+            self.accept(message, now, try_seal, &mut turn, &mut steps);
         }
         // A request that arrives after shutdown has begun must not be left waiting either.
         if self.stopping && steps.iter().any(|step| matches!(step, Step::Request(..))) {
@@ -310,9 +323,19 @@ impl Coordinator {
         self.store
     }
 
-    fn accept(&mut self, message: CoordinatorMessage, now: Now, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
+    fn accept(
+        &mut self,
+        message: CoordinatorMessage,
+        now: Now,
+        try_seal: &mut TrySeal<'_>,
+        turn: &mut CoordinatorTurn,
+        steps: &mut Vec<Step>,
+    ) {
         match message {
-            CoordinatorMessage::Request(to, command) => steps.push(Step::Request(to, command)),
+            CoordinatorMessage::Request(to, command) => match self.early_end(to, &command, steps, now) {
+                Some(end) => steps.extend(self.seal_early(end, now, try_seal, turn)),
+                None => steps.push(Step::Request(to, command)),
+            },
             CoordinatorMessage::Sealed(sealed) => {
                 if let Some(step) = self.on_sealed(sealed) {
                     steps.push(step);

@@ -134,8 +134,8 @@ impl Coordinator {
             self.events.emit(&Event::Discarded { number });
             turn.at_once.extend(self.retry_waiting(&id));
         }
-        for (id, decision_id) in summary.decisions {
-            self.events.emit(&Event::Finished { decision_id, all_synced: true, now });
+        for (id, number, decision_id) in summary.decisions {
+            self.events.emit(&Event::Finished { number, decision_id, all_synced: true, now });
             turn.at_once.extend(self.retry_waiting(&id));
         }
     }

@@ -46,6 +46,7 @@ impl PhaseTimer {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+#[inline(always)]
 pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>) {
     match *event {
         Event::Decided { decision: Decision { decision_id, outcome, cause, open_ms, sealing_ms, now, .. }, .. } => {
@@ -66,7 +67,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
                 timer.complete(metrics, now);
             }
         }
-        Event::Finished { decision_id, all_synced: true, now } => {
+        Event::Finished { decision_id, all_synced: true, now, .. } => {
             let Some(mut timer) = timers.lock().remove(&decision_id) else { return };
             let completed_mono_ms = timer.complete(metrics, now);
             metrics.phase(Phase::Complete, millis(now.mono_ms.saturating_sub(completed_mono_ms)));

@@ -95,6 +95,7 @@ impl Harness {
             settlement: None,
             written: 0,
             parts: SortedMap::new(),
+            busy: Vec::new(),
             catalog: Arc::new(Catalog::of(Vec::new())),
             inbox: VecDeque::new(),
             request_count: 0,

@@ -76,6 +76,8 @@ pub(crate) struct Harness {
     pub(crate) written: u64,
     pub(crate) part_settings: PartitionSettings,
     pub(crate) parts: SortedMap<PartitionId, HarnessPartition>,
+    /// The coordinator finds these partitions in a turn, so their seals go through their mailboxes.
+    pub(crate) busy: Vec<PartitionId>,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) inbox: VecDeque<CoordinatorMessage>,
     pub(crate) request_count: u64,
@@ -124,7 +126,11 @@ impl Harness {
         let count = messages.min(self.inbox.len());
         let messages: Vec<CoordinatorMessage> = self.inbox.drain(..count).collect();
         let owner = self.owner.as_mut().expect("an owner");
-        let mut turn = match owner.turn(messages, self.now) {
+        let mut try_seal = |part, producer_id, number| {
+            let entry = self.parts.get_mut(&part).filter(|_| !self.busy.contains(&part))?;
+            entry.lifecycle.try_seal(entry.mailbox.make_contiguous(), producer_id, number)
+        };
+        let mut turn = match owner.turn(messages, self.now, &mut try_seal) {
             Ok(turn) => turn,
             Err(error) => return self.fail(&error.to_string()),
         };

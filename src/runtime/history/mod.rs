@@ -26,7 +26,7 @@ use timelines::{Report, Timelines};
 
 const MAX_TRANSACTIONS: usize = 10_000;
 const MAX_QUEUED: usize = 1_024;
-/// A report with a longer name is applied at once, so that the queue holds little memory.
+/// A report with a longer name or list is applied at once, so that the queue holds little memory.
 const LONG_NAME_BYTES: usize = 256;
 const MAX_FENCINGS: usize = 1_000;
 /// The limit on the total length of the transactional ids in all stored fencings.
@@ -94,6 +94,7 @@ impl History {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+    #[inline(always)]
     pub(super) fn record(&self, event: &Event<'_>) {
         match *event {
             Event::Begun { number, ref id, producer, now } => {
@@ -107,16 +108,16 @@ impl History {
             }
             Event::Sealed { number, part } => self.report(Report::Sealed { number, part }),
             Event::Decided { decision: Decision { number, decision_id, outcome, cause, partitions, .. }, .. } => {
-                self.report(Report::Decided { number, decision_id, outcome, cause, partitions });
+                self.report(Report::Decided { number, has_markers: decision_id.is_some(), outcome, cause, partitions });
             }
             Event::Discarded { number } => {
                 let (outcome, cause) = (Outcome::Abort, EndCause::Admin);
-                self.report(Report::Decided { number, decision_id: None, outcome, cause, partitions: 0 });
+                self.report(Report::Decided { number, has_markers: false, outcome, cause, partitions: 0 });
             }
-            Event::MarkerReported { decision_id, part, result, .. } => {
-                self.report(Report::MarkerReported { decision_id, part, result })
+            Event::MarkerReported { part, result, pending: Some(pending), .. } => {
+                self.report(Report::MarkerReported { number: pending.number, part, result })
             }
-            Event::Finished { decision_id, .. } => self.report(Report::Finished { decision_id }),
+            Event::Finished { number, .. } => self.report(Report::Finished { number }),
             Event::Fenced { fencing, previous }
                 if !fencing.is_idle_takeover() || previous == Some(PreviousClient::Connected) =>
             {
@@ -143,9 +144,7 @@ impl History {
 
     fn added(&self, producer_id: i64, addition: &Addition, offsets: usize) {
         match addition {
-            Addition::Parts(parts) => {
-                parts.iter().for_each(|&part| self.report(Report::Partition { producer_id, part }))
-            }
+            Addition::Parts(parts) => self.report(Report::Partitions { producer_id, parts: Arc::clone(parts) }),
             Addition::Group(group) => {
                 self.report(Report::Group { producer_id, group: group.clone(), offsets });
             }
@@ -166,6 +165,7 @@ impl History {
     fn report(&self, report: Report) {
         let limit = if matches!(&report, Report::Begun { id, .. } if id.as_str().len() > LONG_NAME_BYTES)
             || matches!(&report, Report::Group { group, .. } if group.as_str().len() > LONG_NAME_BYTES)
+            || matches!(&report, Report::Partitions { parts, .. } if parts.len() * size_of::<PartitionId>() > LONG_NAME_BYTES)
         {
             0
         } else if matches!(report, Report::Wrote { .. }) {

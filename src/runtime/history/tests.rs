@@ -13,7 +13,7 @@ fn commit(history: &History, number: u64) {
     let (decision_id, now) = (Some(number), Now::default());
     let decision = Decision { number, decision_id, outcome, cause, partitions: 2, open_ms: 0, sealing_ms: 0, now };
     history.record(&Event::Decided { id: &"unused".into(), decision, named: &[] });
-    history.record(&Event::Finished { decision_id: number, all_synced: true, now });
+    history.record(&Event::Finished { number, decision_id: number, all_synced: true, now });
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn an_open_transaction_outlives_any_number_of_later_ones() {
     assert_eq!(history.timelines(9, |txn| txn.id.as_str() == "hangs").len(), 1);
     let all = history.current();
     assert!((MAX_TRANSACTIONS..=MAX_TRANSACTIONS + 1).contains(&all.finished.len()));
-    assert_eq!((all.running.len(), all.by_producer.len(), all.by_decision.len()), (1, 1, 0));
+    assert_eq!((all.running.len(), all.by_producer.len()), (1, 1));
 }
 
 #[test]

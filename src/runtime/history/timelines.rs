@@ -2,23 +2,24 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
 
 use super::{MAX_TRANSACTIONS, TimedEnd, Timeline};
 use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, TransactionalId};
+use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 use crate::runtime::messages::MarkerStatus;
 
 /// The part of an event that the history needs, in a small owned form that can wait in the queue.
 pub(super) enum Report {
     Begun { number: u64, id: TransactionalId, producer: Producer, wall_ms: i64 },
-    Partition { producer_id: i64, part: PartitionId },
+    Partitions { producer_id: i64, parts: Arc<SortedSet<PartitionId>> },
     Group { producer_id: i64, group: GroupId, offsets: usize },
     Wrote { producer_id: i64, part: PartitionId, offsets: Range<Offset> },
     EndRequested { number: u64, outcome: Outcome, cause: EndCause },
     Sealed { number: u64, part: PartitionId },
-    Decided { number: u64, decision_id: Option<u64>, outcome: Outcome, cause: EndCause, partitions: usize },
-    MarkerReported { decision_id: u64, part: PartitionId, result: MarkerStatus },
-    Finished { decision_id: u64 },
+    Decided { number: u64, has_markers: bool, outcome: Outcome, cause: EndCause, partitions: usize },
+    MarkerReported { number: u64, part: PartitionId, result: MarkerStatus },
+    Finished { number: u64 },
 }
 
 #[derive(Default)]
@@ -27,8 +28,6 @@ pub(super) struct Timelines {
     pub(super) running: SortedMap<u64, Box<Timeline>>,
     /// The number of each producer's undecided transaction.
     pub(super) by_producer: SortedMap<i64, u64>,
-    /// The transaction number of each decision with pending markers.
-    pub(super) by_decision: SortedMap<u64, u64>,
     /// Finished transactions, oldest first.
     pub(super) finished: VecDeque<Box<Timeline>>,
     pub(super) bytes: usize,
@@ -36,12 +35,11 @@ pub(super) struct Timelines {
     pub(super) forgotten_wall_ms: Option<i64>,
 }
 
-/// The three ways in which events identify a transaction.
+/// The two ways in which events identify a transaction.
 #[derive(Clone, Copy)]
 enum Key {
     Number(u64),
     Producer(i64),
-    Decision(u64),
 }
 
 impl Timelines {
@@ -51,9 +49,9 @@ impl Timelines {
             Report::Begun { number, id, producer, wall_ms } => {
                 self.insert(number, Timeline::new(id, producer, wall_ms, now_us), max_bytes)
             }
-            Report::Partition { producer_id, part } => {
-                self.grow(producer_id, now_us, max_bytes, |txn, at_us| txn.add_part(part, at_us));
-            }
+            Report::Partitions { producer_id, parts } => self.grow(producer_id, now_us, max_bytes, |txn, at_us| {
+                parts.iter().for_each(|part| txn.add_part(*part, at_us));
+            }),
             Report::Group { producer_id, group, offsets } => {
                 self.grow(producer_id, now_us, max_bytes, |txn, at_us| txn.add_group(&group, offsets, at_us));
             }
@@ -69,27 +67,22 @@ impl Timelines {
                 txn.sealed_us = Some(at_us);
                 txn.part(part).into_iter().for_each(|part| part.sealed_us = Some(at_us));
             }),
-            Report::Decided { number, decision_id, outcome, cause, partitions } => {
+            Report::Decided { number, has_markers, outcome, cause, partitions } => {
                 let Some(txn) = self.running.get_mut(&number) else { return };
                 txn.decided = Some(TimedEnd { at_us: now_us.saturating_sub(txn.began_mono_us), outcome, cause });
                 txn.partitions = partitions;
                 self.by_producer.remove(&txn.producer.id);
-                match decision_id {
-                    Some(decision_id) => self.by_decision.extend([(decision_id, number)]),
-                    None => self.finish(number, now_us),
+                if !has_markers {
+                    self.finish(number, now_us);
                 }
             }
-            Report::MarkerReported { decision_id, part, result } => {
-                self.change(Key::Decision(decision_id), now_us, |txn, at_us| {
+            Report::MarkerReported { number, part, result } => {
+                self.change(Key::Number(number), now_us, |txn, at_us| {
                     txn.flushed_us = txn.flushed_us.or((result == MarkerStatus::Synced).then_some(at_us));
                     txn.part(part).into_iter().for_each(|part| part.marker = Some((at_us, result)));
                 })
             }
-            Report::Finished { decision_id } => {
-                if let Some(number) = self.by_decision.remove(&decision_id) {
-                    self.finish(number, now_us);
-                }
-            }
+            Report::Finished { number } => self.finish(number, now_us),
         }
     }
 
@@ -121,7 +114,6 @@ impl Timelines {
         let number = match &key {
             Key::Number(number) => number,
             Key::Producer(id) => self.by_producer.get(id)?,
-            Key::Decision(decision_id) => self.by_decision.get(decision_id)?,
         };
         self.running.get_mut(number).map(Box::as_mut)
     }

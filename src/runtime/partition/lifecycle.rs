@@ -59,6 +59,9 @@ impl Reread {
     }
 }
 
+/// A seal queues behind more messages than this, so that the coordinator never reads a long mailbox.
+const MAX_OVERTAKEN: usize = 128;
+
 /// The decision id of markers that belong to no decision.
 const ORPHAN: u64 = u64::MAX;
 
@@ -205,6 +208,21 @@ impl Lifecycle {
     /// Whether a turn with these messages is short and waits for no disk, so that any thread may run it.
     pub fn is_light(&self, messages: &[PartitionMessage], now: Now) -> bool {
         matches!(&self.state, LifecycleState::Loaded(owner) if !self.waits_for_space() && owner.is_light(messages, now))
+    }
+
+    /// Does what a `Seal` would, if that takes no turn and no wait for the disk. Returns an offset above all records of
+    /// the transaction. `queued` must be all messages that were sent to the partition and are not handled yet.
+    pub fn try_seal(&mut self, queued: &[PartitionMessage], producer_id: i64, number: u64) -> Option<Offset> {
+        let may_overtake =
+            queued.len() <= MAX_OVERTAKEN && queued.iter().all(|message| message.may_follow_seal_of(producer_id));
+        let is_idle = may_overtake && self.seals.is_empty() && !self.waits_for_space();
+        match &mut self.state {
+            LifecycleState::Loaded(owner) if is_idle => owner.try_seal(producer_id, number),
+            LifecycleState::Loaded(_)
+            | LifecycleState::Unloaded(_)
+            | LifecycleState::Damaged(..)
+            | LifecycleState::Gone => None,
+        }
     }
 
     pub fn is_loaded(&self) -> bool {

@@ -95,9 +95,8 @@ impl PartitionOwner {
             shared,
             settings,
             source,
-            grants: Vec::new(),
             producers,
-            sealed: SortedSet::new(),
+            early_seals: SortedSet::new(),
             moving: None,
             preparing: None,
             memory: MemoryState::InSync,
@@ -137,12 +136,7 @@ impl PartitionOwner {
         // A move of the log start that waited for the failed write is canceled.
         self.moving = None;
         self.shared.set_reader(self.log.reader());
-        for grant in self.grants.clone() {
-            self.engine.grant(grant);
-        }
-        for (producer_id, number) in self.sealed.clone() {
-            self.engine.seal(producer_id, number);
-        }
+        self.engine.take_grants_of(&before);
         self.shared.set_producers(self.engine.producer_count());
         self.memory = MemoryState::InSync;
         Ok(())

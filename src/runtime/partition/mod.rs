@@ -20,7 +20,7 @@ use std::sync::atomic::AtomicUsize;
 use crate::config::{Config, Durability};
 use crate::engine::batch::{AssignedBatch, Header};
 use crate::engine::log::Incarnations;
-use crate::engine::partition::{Grant, Partition};
+use crate::engine::partition::Partition;
 use crate::engine::{Now, Offset, PartitionId};
 use crate::engine::{SortedSet, TransactionalId};
 use crate::runtime::backup::Backups;
@@ -77,10 +77,9 @@ pub struct PartitionOwner {
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,
     source: load::PartitionSource,
-    /// The current grants, kept so that a reload can restore them.
-    grants: Vec<Grant>,
-    /// The sealed grants, by producer id and transaction number.
-    sealed: SortedSet<(i64, u64)>,
+    /// The seals that found no grant, by producer id and transaction number. A grant that waited for the disk can arrive
+    /// after its seal, and must not reopen the transaction.
+    early_seals: SortedSet<(i64, u64)>,
     /// A new log start that is not stored yet.
     moving: Option<Offset>,
     preparing: Option<compact::Preparing>,

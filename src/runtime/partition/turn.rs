@@ -5,7 +5,8 @@
 //! 1. `Grant` allows its producer to write here.
 //! 2. `Append` carries a batch, which `admit` accepts only under an open grant. Without a grant the reply is
 //!    `Unverified`, and the broker asks the coordinator, which repeats the grant or chooses the error.
-//! 3. `Seal` closes the grant. `report_seal` notifies the coordinator when the transaction's batches are on disk.
+//! 3. `Seal` closes the grant. `report_seal` notifies the coordinator when the transaction's batches are on disk. If they
+//!    are there already, the coordinator usually calls `try_seal` instead, which needs no turn.
 //! 4. After the decision, `write_marker` appends the marker. `finish` notifies the coordinator when it is on disk.
 
 mod failed_write;
@@ -19,7 +20,7 @@ use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::engine::batch::check::TimestampType;
 use crate::engine::batch::{AssignedBatch, Header, marker};
 use crate::engine::partition::{
-    Aborted, AdminMarker, Admission, AppendedMarker, MarkerRequest, MarkerStep, NotAdmitted,
+    Aborted, AdminMarker, Admission, AppendedMarker, Grant, MarkerRequest, MarkerStep, NotAdmitted,
 };
 use crate::engine::{Now, Offset, Refusal, ReplyTo};
 use crate::known_bugs::{Bug, is_in};
@@ -168,33 +169,13 @@ impl PartitionOwner {
         match message {
             PartitionMessage::Append(append) => self.admit(*append, now, buffer),
             PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, now),
-            PartitionMessage::Grant(grant) => {
-                self.grants.retain(|existing| existing.producer.id != grant.producer.id);
-                self.grants.push(grant.clone());
-                let (producer_id, number) = (grant.producer.id, grant.txn_no);
-                self.engine.grant(grant);
-                // A grant that waited for the disk can arrive after its seal, and must not reopen the transaction.
-                if self.sealed.contains(&(producer_id, number)) {
-                    self.engine.seal(producer_id, number);
-                }
-            }
+            PartitionMessage::Grant(grant) => self.grant(grant),
             PartitionMessage::Seal { id, producer_id, number, round } => {
-                let end = if is_in(Bug::SealClosesNothing) {
-                    self.engine.log_end()
-                } else {
-                    self.sealed.insert((producer_id, number));
-                    self.engine.seal(producer_id, number)
-                };
-                let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
-                // The transaction need not wait for what other producers have appended behind it.
-                let synced = self.shared.synced_end();
-                let end = if self.engine.is_transaction_below(producer_id, synced) { synced } else { end };
-                buffer.seals.push((seal, end));
+                let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());
+                self.seal(producer_id, number);
+                buffer.seals.push((Sealed { id, number, round, part: self.part, state: SealState::Requested }, end));
             }
-            PartitionMessage::Unseal { producer_id, number } => {
-                self.sealed.remove(&(producer_id, number));
-                self.engine.unseal(producer_id, number);
-            }
+            PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             PartitionMessage::WriteMarkers(requests) => {
                 for (decision_id, request) in requests {
                     self.write_marker(decision_id, &request, now, buffer);
@@ -220,6 +201,39 @@ impl PartitionOwner {
             PartitionMessage::Load | PartitionMessage::Drop => {}
         }
         Ok(())
+    }
+
+    /// Seals a grant between two turns if the transaction's records are on disk, and returns an offset above them.
+    pub(super) fn try_seal(&mut self, producer_id: i64, number: u64) -> Option<Offset> {
+        let end = self.flushed_end_of(producer_id).filter(|_| self.postponed.is_none())?;
+        self.seal(producer_id, number);
+        Some(end)
+    }
+
+    /// Returns the flushed end of the log if the producer's open transaction is below it. The transaction need not wait
+    /// for what other producers have appended behind it.
+    fn flushed_end_of(&self, producer_id: i64) -> Option<Offset> {
+        let synced = self.shared.synced_end();
+        self.engine.is_transaction_below(producer_id, synced).then_some(synced)
+    }
+
+    fn grant(&mut self, grant: Grant) {
+        let (producer_id, number) = (grant.producer.id, grant.txn_no);
+        self.engine.grant(grant);
+        if !self.early_seals.is_empty() && self.early_seals.contains(&(producer_id, number)) {
+            self.engine.seal(producer_id, number);
+        }
+    }
+
+    fn seal(&mut self, producer_id: i64, number: u64) {
+        if !is_in(Bug::SealClosesNothing) && !self.engine.seal(producer_id, number) {
+            self.early_seals.insert((producer_id, number));
+        }
+    }
+
+    fn unseal(&mut self, producer_id: i64, number: u64) {
+        self.early_seals.remove(&(producer_id, number));
+        self.engine.unseal(producer_id, number);
     }
 
     fn admit(&mut self, append: Append, now: Now, buffer: &mut TurnBuffer) {
@@ -286,8 +300,9 @@ impl PartitionOwner {
         if self.settings.events.has_tracer() {
             self.settings.events.emit(&Event::MarkerRequested { decision_id, part: self.part });
         }
-        self.grants.retain(|grant| Some(grant.txn_no) != request.txn_no);
-        self.sealed.retain(|(_, number)| Some(*number) != request.txn_no);
+        if let Some(number) = request.txn_no.filter(|_| !self.early_seals.is_empty()) {
+            self.early_seals.remove(&(request.producer.id, number));
+        }
         let written = match self.engine.apply_marker(request, now) {
             MarkerStep::Write(written) => written,
             MarkerStep::AlreadyDone | MarkerStep::Fenced => return,

@@ -4,11 +4,13 @@
 //! ten. So a *round* takes everything that is ready through these steps together:
 //!
 //! 1. The connections read their requests and put messages into mailboxes.
-//! 2. The coordinator validates the EndTxn requests and sends their seals. That stores nothing.
-//! 3. The partitions append and seal.
-//! 4. The coordinator stores all additions and decisions in one commit.
-//! 5. The partitions write the markers. Then the journal's writer is woken, so that one flush covers the round.
-//! 6. The connections write the responses that need no flush.
+//! 2. The coordinator seals the transactions that end, and stores all additions and decisions in one commit.
+//! 3. Each partition writes its batches and markers with one call. Then the journal's writer is woken, so that one flush
+//!    covers the round.
+//! 4. The connections write the responses that need no flush.
+//!
+//! While the journal flushes for several producers, the turns that would only wait for the next flush are held back. That
+//! flush then needs one write for each partition, however many rounds have read its requests.
 //!
 //! The journal's writer runs the round after a flush itself if both threads are otherwise idle, which spares a lone
 //! producer two thread switches for each transaction.
@@ -28,14 +30,12 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::{Handle, Runtime};
 
 use crate::clock::Clock;
-use crate::engine::Now;
-use crate::runtime::coordinator::inbox::Additions;
 use crate::runtime::partitions::Slot;
 use crate::runtime::router::Router;
 use member::Member;
 pub use member::Seat;
 
-/// A round takes at most this many connections, and twice as many partitions in each step.
+/// A round takes at most this many connections, and twice as many partitions.
 const MAX_CONNECTIONS: usize = 64;
 /// A write to the page cache can stall. After turns that take this long, rounds leave all turns to the other threads
 /// for ten times that duration.
@@ -61,8 +61,20 @@ struct Runtimes {
 struct Queue {
     connections: Vec<Arc<Member>>,
     partitions: Vec<Arc<Slot>>,
-    has_coordinator: bool,
+    /// The highest urgency among the partitions, if there is any.
+    partitions_due: Option<Urgency>,
+    coordinator_due: Option<Urgency>,
+    /// Whether the journal is flushing a group that several turns share.
+    is_flushing: bool,
     thread: Thread,
+}
+
+/// Whether a turn gains anything by running before the journal's current flush has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    /// Nobody sees the effect of its messages before the next flush.
+    NextFlush,
+    Now,
 }
 
 #[derive(Default)]
@@ -77,8 +89,32 @@ enum Thread {
 }
 
 impl Queue {
+    fn may_run(&self, due: Option<Urgency>) -> bool {
+        due.is_some_and(|urgency| urgency == Urgency::Now || !self.is_flushing)
+    }
+
     fn has_turns(&self) -> bool {
-        self.has_coordinator || !self.partitions.is_empty()
+        self.may_run(self.coordinator_due) || self.may_run(self.partitions_due)
+    }
+
+    /// Returns whether the coordinator's turn is to run now.
+    fn take_coordinator(&mut self) -> bool {
+        self.may_run(self.coordinator_due) && self.coordinator_due.take().is_some()
+    }
+
+    /// Moves the partitions into an empty list, if their turns are to run now.
+    fn take_partitions(&mut self, into: &mut Vec<Arc<Slot>>) {
+        if self.may_run(self.partitions_due) {
+            self.partitions_due = None;
+            std::mem::swap(into, &mut self.partitions);
+        }
+    }
+
+    /// Lets the turns that are queued run, even if another flush begins first.
+    fn release_turns(&mut self) {
+        self.is_flushing = false;
+        self.coordinator_due = self.coordinator_due.and(Some(Urgency::Now));
+        self.partitions_due = self.partitions_due.and(Some(Urgency::Now));
     }
 
     fn is_empty(&self) -> bool {
@@ -88,15 +124,38 @@ impl Queue {
 
 /// Queueing. If a method returns false, the caller passes the work to another thread.
 impl Rounds {
-    pub(super) fn offer_partition(&self, slot: &Arc<Slot>) -> bool {
-        self.offer(|queue| push_below(&mut queue.partitions, slot, 2 * MAX_CONNECTIONS))
+    pub(super) fn offer_partition(&self, slot: &Arc<Slot>, urgency: Urgency) -> bool {
+        self.offer(|queue| {
+            queue.partitions_due = queue.partitions_due.max(Some(urgency));
+            push_below(&mut queue.partitions, slot, 2 * MAX_CONNECTIONS)
+        })
     }
 
-    pub(super) fn offer_coordinator(&self) -> bool {
+    pub(super) fn offer_coordinator(&self, urgency: Urgency) -> bool {
         self.offer(|queue| {
-            queue.has_coordinator = true;
+            queue.coordinator_due = queue.coordinator_due.max(Some(urgency));
             true
         })
+    }
+
+    /// Keeps the partitions that are queued from waiting for a flush, because one may have got an urgent message.
+    pub(super) fn hurry_partitions(&self) {
+        self.offer(|queue| {
+            queue.partitions_due = queue.partitions_due.and(Some(Urgency::Now));
+            true
+        });
+    }
+
+    /// Holds back the turns of [`Urgency::NextFlush`] until [`end_flush`](Self::end_flush).
+    pub(super) fn begin_flush(&self) {
+        self.queue.lock().is_flushing = true;
+    }
+
+    pub(super) fn end_flush(&self) {
+        self.offer(|queue| {
+            queue.release_turns();
+            true
+        });
     }
 
     fn offer_connection(&self, member: &Arc<Member>) -> bool {
@@ -108,7 +167,7 @@ impl Rounds {
         if matches!(queue.thread, Thread::Absent) || !add(&mut queue) {
             return false;
         }
-        if matches!(queue.thread, Thread::Asleep(_)) {
+        if matches!(queue.thread, Thread::Asleep(_)) && !queue.is_empty() {
             wake(queue, Thread::Awake);
         }
         true
@@ -145,7 +204,9 @@ impl Rounds {
 
     /// Accepts no more work. The thread ends after what is queued, and its sockets fail from then on.
     pub fn close(&self) {
-        wake(self.queue.lock(), Thread::Absent);
+        let mut queue = self.queue.lock();
+        queue.release_turns();
+        wake(queue, Thread::Absent);
     }
 
     /// Keeps the thread asleep, if it is. The caller must then call [`Runner::stand_in`].
@@ -217,7 +278,8 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn round(&mut self) {
+    /// Only the rounds' thread may call this, or the one that has [replaced](Rounds::replace_thread) it.
+    pub(super) fn round(&mut self) {
         let _context = self.router.rounds.runtimes.get().map(|runtimes| runtimes.workers.enter());
         self.poll_connections();
         self.run_turns();
@@ -230,20 +292,20 @@ impl<'a> Runner<'a> {
     }
 
     fn run_turns(&mut self) {
-        if !self.router.rounds.queue.lock().has_turns() {
+        let router = self.router;
+        if !router.rounds.queue.lock().has_turns() {
             return;
         }
-        let router = self.router;
         let (now, _one_flush) = (self.clock.now(), router.partitions.commits().batching());
         if now.mono_ms < router.rounds.stalled_mono_ms.load(Ordering::Relaxed) {
             return self.pass_on();
         }
-        let mut ended_mono_ms = now.mono_ms;
-        for additions in [Additions::AfterSeals, Additions::Now] {
-            if self.run_owners(additions, now) {
-                ended_mono_ms = self.clock.mono_ms();
-            }
+        if router.rounds.queue.lock().take_coordinator() {
+            router.coordinator.turn_in_round(now, router);
         }
+        router.rounds.queue.lock().take_partitions(&mut self.partitions);
+        self.partitions.drain(..).for_each(|slot| router.partitions.turn_in_round(&slot, now, router));
+        let ended_mono_ms = self.clock.mono_ms();
         let took_ms = ended_mono_ms - now.mono_ms;
         router.metrics().round_ran();
         if took_ms >= STALL_MS {
@@ -252,23 +314,10 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Gives the coordinator a turn, and then each partition with messages. Returns whether there was any.
-    fn run_owners(&mut self, additions: Additions, now: Now) -> bool {
-        let router = self.router;
-        let has_coordinator = std::mem::take(&mut router.rounds.queue.lock().has_coordinator);
-        if has_coordinator {
-            router.coordinator.turn_in_round(additions, now, router);
-        }
-        std::mem::swap(&mut self.partitions, &mut router.rounds.queue.lock().partitions);
-        let has_partitions = !self.partitions.is_empty();
-        self.partitions.drain(..).for_each(|slot| router.partitions.turn_in_round(&slot, now, router));
-        has_coordinator || has_partitions
-    }
-
     fn pass_on(&mut self) {
         let mut queue = self.router.rounds.queue.lock();
-        std::mem::swap(&mut self.partitions, &mut queue.partitions);
-        let has_coordinator = std::mem::take(&mut queue.has_coordinator);
+        queue.take_partitions(&mut self.partitions);
+        let has_coordinator = queue.take_coordinator();
         drop(queue);
         self.partitions.drain(..).for_each(|slot| self.router.partitions.queue_turn(&slot));
         if has_coordinator {

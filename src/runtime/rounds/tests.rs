@@ -123,7 +123,7 @@ fn closed_rounds_finish_what_is_queued_and_take_no_more() {
     early.requests.send(Request::Light).unwrap();
     rounds.close();
     late.requests.send(Request::Light).unwrap();
-    assert!(!rounds.offer_coordinator());
+    assert!(!rounds.offer_coordinator(Urgency::Now));
     assert_eq!(next(), Poll::Ready(true));
     poll_connections(&rounds);
     assert_eq!((early.seen(), late.seen()), ((vec![Request::Light], 0), (vec![], 1)));
@@ -156,8 +156,39 @@ fn a_thread_that_is_replaced_is_not_woken_by_work_but_by_the_close() {
     assert!(!rounds.replace_thread(), "it is awake");
     let waker = Waker::from(Arc::clone(&wakes));
     assert!(pin!(rounds.next()).poll(&mut Context::from_waker(&waker)).is_pending());
-    assert!(rounds.replace_thread() && rounds.offer_coordinator());
+    assert!(rounds.replace_thread() && rounds.offer_coordinator(Urgency::Now));
     assert_eq!(wakes.0.load(Ordering::Relaxed), 0);
     rounds.close();
     assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
+}
+
+#[test]
+fn a_turn_that_waits_for_the_next_flush_is_held_until_the_current_one_ends() {
+    // The urgencies that are offered during a flush, and whether the turn runs before it ends.
+    for (offers, runs) in [
+        (&[Urgency::NextFlush][..], false),
+        (&[Urgency::NextFlush, Urgency::Now], true),
+        (&[Urgency::Now, Urgency::NextFlush], true),
+    ] {
+        let (rounds, wakes) = (open(), Arc::new(Wakes::default()));
+        let waker = Waker::from(Arc::clone(&wakes));
+        assert!(pin!(rounds.next()).poll(&mut Context::from_waker(&waker)).is_pending());
+        rounds.begin_flush();
+        assert!(offers.iter().all(|urgency| rounds.offer_coordinator(*urgency)));
+        assert_eq!((wakes.0.load(Ordering::Relaxed) == 1, rounds.queue.lock().has_turns()), (runs, runs), "{offers:?}");
+        rounds.end_flush();
+        rounds.begin_flush();
+        assert_eq!(wakes.0.load(Ordering::Relaxed), 1, "{offers:?}");
+        assert!(rounds.queue.lock().take_coordinator(), "the next flush does not hold it again");
+        assert!(!rounds.queue.lock().has_turns());
+    }
+}
+
+#[test]
+fn a_close_during_a_flush_releases_the_turns() {
+    let rounds = open();
+    rounds.begin_flush();
+    assert!(rounds.offer_coordinator(Urgency::NextFlush));
+    rounds.close();
+    assert_eq!(pin!(rounds.next()).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(true));
 }

@@ -12,7 +12,7 @@ use crate::metrics::FencingReason;
 const OWNER: Producer = Producer { id: 7, epoch: 1 };
 const DECISION_ID: Option<u64> = Some(90);
 const NOW: Now = Now { mono_ms: 0, wall_ms: 0 };
-const FINISHED: Event<'static> = Event::Finished { decision_id: 90, all_synced: true, now: NOW };
+const FINISHED: Event<'static> = Event::Finished { number: 1, decision_id: 90, all_synced: true, now: NOW };
 
 #[derive(Debug)]
 struct SpanSink(Sender<SpanData>);

@@ -29,7 +29,8 @@ fn a_client_is_stored_with_the_next_commit_that_is_made_anyway() {
     bench.coordinator.record_client(&id, &a, now(3));
     assert_eq!(stored(&bench), 0, "nothing is new but the time");
     bench.coordinator.discard();
-    assert_eq!(bench.coordinator.client_of(&id).map(|known| known.seen_wall_ms), Some(now(2).wall_ms));
+    let seen = bench.coordinator.client_of(&id).map(|known| known.seen_wall_ms);
+    assert_eq!(seen, Some(now(3).wall_ms), "the client was there, even if its request was refused");
 }
 
 #[test]

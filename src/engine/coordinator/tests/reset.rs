@@ -18,7 +18,7 @@ fn a_reset_leaves_idle_owners_and_nothing_else() {
     let emptied = bench.coordinator.reset();
     assert_eq!((emptied.topics, emptied.parts, emptied.groups), (1, vec![P, Q], 3));
     assert_eq!(emptied.open.len(), 1);
-    assert_eq!(emptied.decisions, [("prepared".into(), decision_id)]);
+    assert_eq!(emptied.decisions, [("prepared".into(), number, decision_id)]);
     let kept: Vec<&RowKey> =
         bench.coordinator.rows().changes().filter(|(_, row)| row.is_some()).map(|(key, _)| key).collect();
     assert!(kept.is_empty(), "a reset only deletes rows: {kept:?}");

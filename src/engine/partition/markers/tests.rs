@@ -191,7 +191,8 @@ fn coordinator_markers() {
 #[test]
 fn equal_epoch() {
     let mut partition = partition(Known::Open(5));
-    let sealed_end = partition.seal(P, 1);
+    partition.seal(P, 1);
+    let sealed_end = partition.log_end();
     let producer = Producer { id: P, epoch: 5 };
     let request = MarkerRequest {
         producer,
@@ -208,7 +209,8 @@ fn equal_epoch() {
     assert_eq!(partition.apply_marker(&again, now(4)), MarkerStep::AlreadyDone);
     assert_eq!(partition.first_unstable(), Some(6));
     assert!(partition.grants.get(P).is_some(), "the second grant remains");
-    let second = MarkerRequest { sealed_end: partition.seal(P, 2), txn_no: Some(2), redo: true, ..request };
+    partition.seal(P, 2);
+    let second = MarkerRequest { sealed_end: partition.log_end(), txn_no: Some(2), redo: true, ..request };
     assert!(matches!(
         partition.apply_marker(&second, now(5)),
         MarkerStep::Write(AppendedMarker { closes: Some(6), .. })

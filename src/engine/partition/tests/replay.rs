@@ -148,7 +148,8 @@ impl Model {
         let client = *self.client(id);
         let epoch = if bump { client.epoch + 1 } else { client.epoch };
         let producer = Producer { id, epoch };
-        let sealed_end = self.partition.seal(id, client.txn_no);
+        self.partition.seal(id, client.txn_no);
+        let sealed_end = self.partition.log_end();
         let request = MarkerRequest {
             producer,
             outcome,

@@ -49,7 +49,10 @@ fn a_change_needs_the_disk_whatever_the_durability() {
         [(create(&["t"]), FlushLevel::Disk), (delete.clone(), FlushLevel::Disk), (delete, FlushLevel::Configured)]
     {
         let request = CoordinatorMessage::Request(harness.next_reply_to(), command.into());
-        assert_eq!(harness.owner.as_mut().unwrap().turn(vec![request], harness.now).unwrap().needs, needs);
+        assert_eq!(
+            harness.owner.as_mut().unwrap().turn(vec![request], harness.now, &mut |_, _, _| None).unwrap().needs,
+            needs
+        );
     }
 }
 

@@ -131,10 +131,8 @@ fn acks_1_waits_only_behind_a_marker_that_startup_would_cut() {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
         harness.produce("a", (a, 0), p);
-        harness.send_end("a", a, Outcome::Commit);
-        harness.turn_coordinator();
-        harness.turn_part(p);
         let before = harness.write_with_acks_1(p);
+        harness.send_end("a", a, Outcome::Commit);
         harness.turn_coordinator();
         harness.turn_part(p);
         let behind = harness.write_with_acks_1(p);

@@ -4,6 +4,7 @@ mod access;
 mod admin_aborts;
 mod coordinator_full_disk;
 mod damaged;
+mod early_ends;
 mod failures;
 mod first_batches;
 mod full_disk;

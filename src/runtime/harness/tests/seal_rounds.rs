@@ -140,6 +140,7 @@ fn a_decision_stored_first_wins_over_a_new_producer_of_the_same_turn() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
+    harness.busy.push(p);
     let ended = harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
     let taken = harness.send_init("a", 60_000);
@@ -220,6 +221,7 @@ fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.fake().set(DbMode::Full);
+    harness.busy.push(p);
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
     // The client retries while the seal's report is under way. One turn handles both, and can store neither.

@@ -90,18 +90,13 @@ impl PartitionOwner {
     /// Remembers grants and seals for the reload. A seal can report the log end, because the failed write was undone.
     fn handle_on_full_disk(&mut self, message: PartitionMessage, turn: &mut PartitionTurn) {
         match message {
-            PartitionMessage::Grant(grant) => {
-                self.grants.retain(|existing| existing.producer.id != grant.producer.id);
-                self.grants.push(grant);
-            }
+            PartitionMessage::Grant(grant) => self.grant(grant),
             PartitionMessage::Seal { id, producer_id, number, round } => {
-                self.sealed.insert((producer_id, number));
+                self.seal(producer_id, number);
                 let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
                 self.report_seal(seal, self.log.next_offset(), turn);
             }
-            PartitionMessage::Unseal { producer_id, number } => {
-                self.sealed.remove(&(producer_id, number));
-            }
+            PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             // The new start is stored, so it can be published. The reload removes the segments below it.
             PartitionMessage::LogStartStored { log_start, to, .. } => {
                 self.source.row.log_start = self.source.row.log_start.max(log_start);

@@ -51,7 +51,10 @@ impl Run {
         let chosen = dice.index(choices.iter().flatten().count());
         match choices.into_iter().flatten().nth(chosen) {
             None => return self.idle(),
-            Some(Step::Coordinator) => self.harness.turn_coordinator_with(1 + dice.index(4)),
+            Some(Step::Coordinator) => {
+                self.harness.busy = harness.parts.keys().copied().filter(|_| dice.once_in(3)).collect();
+                self.harness.turn_coordinator_with(1 + dice.index(4));
+            }
             Some(Step::Partition) => {
                 let part = dice.pick(&mailed);
                 self.turn_part(part);
