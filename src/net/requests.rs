@@ -302,7 +302,11 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     /// Reads once into the read-ahead buffer. This is cancel-safe.
     async fn fill(&mut self) -> Result<(), CloseReason> {
         let capacity = self.ahead_limit.saturating_sub(self.ahead.len());
-        self.ahead.reserve(capacity);
+        // `reserve` could double the buffer, beyond what the connection and its frames are counted as.
+        if !self.ahead.try_reclaim(capacity) {
+            let kept = std::mem::replace(&mut self.ahead, BytesMut::with_capacity(self.ahead_limit));
+            self.ahead.extend_from_slice(&kept);
+        }
         let read = self.stream.read_buf(&mut (&mut self.ahead).limit(capacity)).await;
         self.read_at = self.activity.touch();
         match read {

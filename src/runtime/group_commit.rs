@@ -305,7 +305,7 @@ impl GroupCommit {
         while let Some(group) = self.await_group()
             && router.failure().is_none()
         {
-            let (is_shared, mut stands_in) = (group.entry_count() >= SHARED_ENTRIES, false);
+            let (is_shared, mut stands_in) = (group.has_file() && group.entry_count() >= SHARED_ENTRIES, false);
             if is_shared {
                 router.rounds.begin_flush();
             }

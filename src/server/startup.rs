@@ -63,7 +63,7 @@ use crate::store::disk::Disk;
 use crate::store::journal::{self, OpenedJournal};
 use crate::store::log::{case_of, remove_leftovers};
 use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
-use crate::store::names::LOCK;
+use crate::store::names::UNUSED;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
 use crate::store::this_boot;
@@ -175,7 +175,7 @@ fn lock(root: &Path) -> Result<DirLock, StartError> {
 fn open_if_empty(sockets: BoundSockets, root: &Path, is_listening: &AtomicBool) -> Result<Ports, StartError> {
     let unreadable = |error| StartError(format!("data_dir = {} cannot be read: {error}", root.display()));
     let names = OsDisk::existing(root).and_then(|disk| disk.list(Path::new(""))).map_err(unreadable)?;
-    if names.iter().any(|name| ![LOCK, "lost+found"].contains(&name.as_str())) {
+    if names.iter().any(|name| !UNUSED.contains(&name.as_str())) {
         return Ok(Ports::Bound(sockets));
     }
     is_listening.store(true, Ordering::SeqCst);

@@ -202,7 +202,7 @@ impl Disk for OsDisk {
         let system = rustix::system::uname();
         let release = system.release().to_string_lossy();
         let version = release.split(['.', '-']).take(2).map(|number| number.parse().unwrap_or(0_u32));
-        version.ge([5, 17]) && is_ext4_or_xfs(&self.root_fd)
+        version.ge([5, 17]) && file_system(&self.root_fd).is_some_and(|found| [EXT4, XFS].contains(&found))
     }
 
     fn is_in_place(&self) -> io::Result<bool> {
@@ -239,9 +239,11 @@ impl Disk for OsDisk {
     }
 }
 
-fn is_ext4_or_xfs(fd: &OwnedFd) -> bool {
-    const EXT4_AND_XFS: [i128; 2] = [0xEF53, 0x5846_5342];
-    rustix::fs::fstatfs(fd).is_ok_and(|found| EXT4_AND_XFS.contains(&found.f_type.into()))
+const EXT4: i128 = 0xEF53;
+const XFS: i128 = 0x5846_5342;
+
+fn file_system(fd: &OwnedFd) -> Option<i128> {
+    rustix::fs::fstatfs(fd).ok().map(|found| found.f_type.into())
 }
 
 /// Maps the empty path to `.` for the `*at` system calls.
@@ -264,9 +266,9 @@ const DIRECT_BYTES: usize = 4096;
 
 impl OsFile {
     /// A store into a mapping has no error code: if the file system needs space for it and has none, the process gets
-    /// SIGBUS. So only file systems that overwrite in place get one.
+    /// SIGBUS. So only ext4 gets one, which always overwrites in place. XFS does not after a copy that shares the blocks.
     fn map_front(&self) -> Option<Box<MmapRegion>> {
-        let size = usize::try_from(self.size().ok()?).ok().filter(|_| is_ext4_or_xfs(&self.fd))?;
+        let size = usize::try_from(self.size().ok()?).ok().filter(|_| file_system(&self.fd) == Some(EXT4))?;
         let file = FileOffset::new(self.fd.try_clone().ok()?.into(), 0);
         MmapRegion::from_file(file, size.min(DIRECT_BYTES)).ok().map(Box::new)
     }

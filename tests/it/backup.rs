@@ -235,6 +235,10 @@ fn a_restore_overwrites_nothing_and_refuses_modified_files() {
     well(&["restore", text(&backup), text(&data)]);
     assert_eq!(on(&data).connect().read_all("t", 0, COMMITTED).len(), 3);
     refused(&["restore", text(&backup), text(&data)], "is not empty");
+    // A first startup that was interrupted has left nothing to keep.
+    let unused = TempDir::new().unwrap();
+    fs::File::create(unused.path().join("meta.db.tmp")).unwrap();
+    well(&["restore", text(&backup), text(unused.path())]);
     fs::File::create(&log).unwrap().write_all(&bytes[1..]).unwrap();
     refused(&["restore", text(&backup), text(&data)], "was changed since");
 }

@@ -60,7 +60,7 @@ fn a_transaction_alone_stays_within_its_budget() {
     let (server, process) = broker();
     let mut producer = Producer::new(&server, 0);
     // The first commits create the slots of `meta.db` that later ones overwrite.
-    let (turns, writes) = lowest((0..5 * TRIES).map(|sequence| {
+    let (turns, writes) = lowest((0..10 * TRIES).map(|sequence| {
         counted(&server, &process, || {
             producer.write(sequence);
             producer.client.end_txn_surely(&producer.id, producer.owner, true);
@@ -99,6 +99,6 @@ fn requests_that_arrive_together_share_their_turns_and_writes() {
         counts
     }));
     // Besides the responses, a commit for each request would need 48 writes.
-    assert!(turns <= 3.0 && writes <= 2 * EACH as u64 + 18, "{turns} turns, {writes} writes");
+    assert!(turns <= 2.0 && writes <= 2 * EACH as u64 + 18, "{turns} turns, {writes} writes");
     assert_eq!(server.connect().read_all("t", 0, Isolation::ReadCommitted).len(), EACH * TRIES as usize);
 }

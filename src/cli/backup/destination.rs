@@ -12,12 +12,14 @@ use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
 use crate::store::names::{
-    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, STOPPED, THIS_BOOT, partition_file, root_file,
+    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, STOPPED, THIS_BOOT, UNUSED, partition_file, root_file,
 };
 use crate::store::os_disk::OsDisk;
 
-/// A directory that holds only these names counts as empty.
-const IGNORED_NAMES: &[&str] = &["lost+found", LOCK, STOPPED, THIS_BOOT, CERTS_DIR];
+/// A directory that holds only such names counts as empty.
+fn is_ignored(name: &str) -> bool {
+    UNUSED.contains(&name) || [STOPPED, THIS_BOOT, CERTS_DIR].contains(&name)
+}
 
 /// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.
 pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String> {
@@ -54,8 +56,7 @@ pub(super) fn clear(
         below?.strip_prefix(&above).ok().and_then(|rest| Some(rest.iter().next()?.to_string_lossy().into_owned()));
     let names = to.list(Path::new("")).map_err(failed)?;
     let is_there = |wanted: &str| names.iter().any(|name| name == wanted);
-    let mut others =
-        names.iter().filter(|name| !IGNORED_NAMES.contains(&name.as_str()) && holds_backup.as_ref() != Some(*name));
+    let mut others = names.iter().filter(|name| !is_ignored(name) && holds_backup.as_ref() != Some(*name));
     if is_there(RESTORE_UNFINISHED) {
         print_progress(&format!("{label} holds a part of an interrupted restore, which is removed"));
     } else if others.next().is_some() && !(old == OldData::Replace && is_there(META)) {

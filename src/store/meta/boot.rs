@@ -19,7 +19,7 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache, fill_cache, reads_same};
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
-use crate::store::names::{LOCK, META, META_WAL, NEW_META};
+use crate::store::names::{META, META_WAL, NEW_META, UNUSED};
 use crate::store::this_boot::BootNotes;
 
 /// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
@@ -81,6 +81,10 @@ impl Meta {
         fresh_cluster_id: &str,
         wall_ms: i64,
     ) -> Result<(Self, Boot, WalFile), StoreError> {
+        let (unfinished, unwritten) = (Path::new(NEW_META), |error| StoreError::from_write(NEW_META, &error));
+        if disk.exists(unfinished).map_err(unwritten)? {
+            disk.remove(unfinished).map_err(unwritten)?;
+        }
         let (db, boot, checksum) = match is_new(&**disk)? {
             true => create(&**disk, root, fresh_cluster_id, wall_ms)?,
             false => reopen(disk, root, fresh_cluster_id, wall_ms)?,
@@ -112,7 +116,7 @@ impl Meta {
 /// Whether the directory holds nothing that a broker could have used.
 fn is_new(disk: &dyn Disk) -> Result<bool, StoreError> {
     let failed = |error| StoreError::from_read("data directory", &error);
-    let is_unused = |name: &String| [LOCK, NEW_META, "lost+found"].contains(&name.as_str());
+    let is_unused = |name: &String| UNUSED.contains(&name.as_str());
     Ok(!disk.exists(Path::new(META)).map_err(failed)?
         && disk.list(Path::new("")).map_err(failed)?.iter().all(is_unused))
 }
@@ -122,9 +126,6 @@ fn is_new(disk: &dyn Disk) -> Result<bool, StoreError> {
 fn create(disk: &dyn Disk, root: &Path, cluster_id: &str, wall_ms: i64) -> Result<Opened, StoreError> {
     let (new, unwritten) = (Path::new(NEW_META), |error| StoreError::from_write(NEW_META, &error));
     let failed = |error: rusqlite::Error| write_error(disk, "create", &error);
-    if disk.exists(new).map_err(unwritten)? {
-        disk.remove(new).map_err(unwritten)?;
-    }
     let mut db = open_file(&root.join(new)).map_err(failed)?;
     db.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF").map_err(failed)?;
     schema::migrate(&mut db, 0)?;

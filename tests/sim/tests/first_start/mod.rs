@@ -33,6 +33,7 @@ fn a_crash_at_any_change_of_the_first_startup_leaves_a_directory_that_starts() {
         let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..8).map(PowerCut::Seed));
         for (at, left) in cuts.map(|cut| disk.crash(cut)).chain([disk.killed()]).enumerate() {
             let cluster_id = start(&left, "second", 2).unwrap_or_else(|error| panic!("{change}, {at}: {error}"));
+            assert!(!left.exists(Path::new("meta.db.tmp")).unwrap(), "{change}, {at}");
             let again = start(&left.crash(PowerCut::LoseAll), "third", 3);
             assert_eq!(again.unwrap(), cluster_id, "{change}, {at}");
         }
