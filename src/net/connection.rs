@@ -22,7 +22,7 @@ use tokio::time::Instant;
 pub(super) struct Activity(Mutex<Instant>);
 
 impl Activity {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(Mutex::new(Instant::now()))
     }
 

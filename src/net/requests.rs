@@ -461,3 +461,6 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         Ok(frame)
     }
 }
+
+#[cfg(test)]
+mod tests;
