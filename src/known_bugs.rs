@@ -67,6 +67,12 @@ pub enum Bug {
     AssignmentNotStored,
     /// Compaction removes an expired tombstone that is the log's last record.
     LastRecordRemoved,
+    /// The database appends a group although its predecessor is not in the journal.
+    AppendWithoutPredecessor,
+    /// The database trims for a caller whose position it does not contain.
+    TrimWithoutPosition,
+    /// The database trims a table that holds newer groups than the caller knows.
+    TrimOfLiveTable,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.

@@ -5,6 +5,7 @@
 //! *flush*, called `sync` in method names, makes written data durable.
 
 mod cache;
+pub mod cluster;
 pub mod dir_lock;
 pub mod disk;
 pub mod error;

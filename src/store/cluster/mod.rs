@@ -1,0 +1,4 @@
+//! Cluster mode.
+
+pub mod backend;
+pub mod memory;
