@@ -88,6 +88,7 @@ NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: 
 # Earlier steps start first, so the long ones stand before the short ones of their tier.
 STEPS = [
     Step("tools", QUICK, 0, f"if command -v dpkg; then {PACKAGES}; fi", ()),
+    Step("servers", LANDING, 0, "conformance/back-ends/install", TOOLS),
     Step("build", QUICK, CORES, f"cargo build {BROKER} --bins --tests --examples", TOOLS),
     Step("lints", QUICK, CORES, f"cargo clippy {BROKER} --all-targets -- -D warnings", TOOLS),
     Step("sim-lints", LANDING, CORES, f"cargo clippy {SIMULATOR} -- -D warnings", TOOLS),
@@ -107,6 +108,7 @@ STEPS = [
     Step("stops", LANDING, 1, f"{SUITE} stops --rounds 20 --megabytes 100"),
     Step("memory", LANDING, 1.25, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
     Step("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
+    Step("back-ends", LANDING, 0.5, f"{SUITE} back-ends", ("build", "servers")),
     Step("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
     Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug"),
     Step("packages", LANDING, 1, f'packaging/check "{TARGET}/debug/oncelog"'),

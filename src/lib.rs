@@ -4,6 +4,7 @@
 
 pub mod api;
 pub mod auth;
+pub mod bucket;
 // The binary compiles the commands, which lowers the compiler's peak memory. Their tests need the harness here.
 #[cfg(test)]
 pub mod cli;
@@ -17,6 +18,7 @@ mod http_client;
 pub mod known_bugs;
 pub mod metrics;
 pub mod net;
+pub mod postgres;
 pub mod runtime;
 pub mod server;
 pub mod store;

@@ -48,6 +48,8 @@ const LAYERS: &[Layer] = &[
         may_use: &["wire", "engine"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "std::fs", "::now()", "rusqlite"],
     },
+    Layer { part: "postgres", may_use: &["store", "config", "auth"], may_not_hold: &["kafka_protocol", "rusqlite"] },
+    Layer { part: "bucket", may_use: &["store", "config", "auth"], may_not_hold: &["kafka_protocol", "rusqlite"] },
     Layer {
         part: "runtime",
         may_use: &["known_bugs", "runtime", "store", "engine", "clock", "metrics", "config"],
@@ -115,6 +117,8 @@ const LAYERS: &[Layer] = &[
             "auth/dev_certs",
             "telemetry",
             "runtime",
+            "bucket",
+            "postgres",
             "store",
             "wire",
             "engine",
@@ -135,6 +139,8 @@ const LAYERS: &[Layer] = &[
             "cli",
             "auth",
             "auth/dev_certs",
+            "bucket",
+            "postgres",
             "engine",
             "client",
             "http",
@@ -152,7 +158,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "cli/doctor",
-        may_use: &["cli/doctor", "cli", "client", "engine", "config"],
+        may_use: &["cli/doctor", "cli", "client", "bucket", "postgres", "engine", "config"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     // It may use `std::fs` for its own state file.

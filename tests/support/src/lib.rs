@@ -8,3 +8,4 @@ pub mod dice;
 #[cfg(feature = "librdkafka")]
 pub mod librdkafka;
 pub mod raw;
+pub mod servers;
