@@ -149,10 +149,10 @@ fn start(broker: &mut Broker) -> Result<(), Failed> {
 }
 
 /// A file that fills the volume until it is dropped.
-struct Ballast(PathBuf);
+pub(crate) struct Ballast(PathBuf);
 
 impl Ballast {
-    fn fill(volume: &Path) -> Self {
+    pub(crate) fn fill(volume: &Path) -> Self {
         let ballast = Self(volume.join("ballast"));
         let file = File::create(&ballast.0).unwrap();
         let mut end = 0;

@@ -2,11 +2,15 @@
 //!
 //! usage: kill9 --broker PROGRAM --dir DIR [--fill] [--rounds N] [--seconds-a-round S] [--seed N] [--clients N]
 //! [--transaction-version 1|2] [--group-protocol classic|consumer]
+//!
+//! `kill9 cluster` is the program of `conformance/cluster`.
 
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
+mod checker;
 mod clients;
+mod cluster;
 mod dice;
 mod fault;
 mod gate;
@@ -15,25 +19,24 @@ mod process;
 mod proxy;
 mod readers;
 mod rounds;
+mod route;
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::{child, librdkafka, raw};
-use parking_lot::Mutex;
 
-use clients::{INPUTS, OUTPUTS, Run};
-use gate::Gate;
-use history::{History, Topic, View};
+use clients::{Mode, Run};
+use history::View;
 use process::{Broker, Failed};
 use proxy::Proxy;
 use rounds::{Plan, Rounds};
+use route::Route;
 
 /// The maximum number of anomalies to print.
 const PRINTED: usize = 20;
@@ -51,6 +54,9 @@ struct Options {
 }
 
 fn main() -> ExitCode {
+    if std::env::args().nth(1).as_deref() == Some("cluster") {
+        return cluster::main();
+    }
     let options = match parse() {
         Ok(options) => options,
         Err(wrong) => {
@@ -112,22 +118,15 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     let volume = options.dir.join("volume");
     let port = child::free_port();
     let broker = SocketAddr::from(([127, 0, 0, 1], port));
-    let proxy =
-        Proxy::start(options.seed, child::free_port(), broker).map_err(|error| Failed::new(&error.to_string()))?;
+    let route = Route::to(&[broker]);
+    let proxy = Proxy::start(options.seed, child::free_port(), route.clone())
+        .map_err(|error| Failed::new(&error.to_string()))?;
     let mut process =
         Broker::new(&options.broker, &volume, &options.dir, port, proxy.address(), options.transaction_version);
     let run = Run {
-        seed: options.seed,
-        proxy: proxy.address(),
-        broker,
-        history: Mutex::new(History::default()),
-        queue: Mutex::default(),
-        gate: Gate::new(),
         group_protocol: options.group_protocol.clone(),
         offers_version_2: options.transaction_version >= 2,
-        version_2_ends: AtomicU32::new(0),
-        refuses: AtomicBool::new(false),
-        refusals: Mutex::new(BTreeMap::new()),
+        ..Run::new(options.seed, Mode::SingleNode, Route::to(&[proxy.address()]), route)
     };
     let plan = Plan {
         rounds: options.rounds,
@@ -139,11 +138,7 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     eprintln!("seed {}, clients {}, in {}", options.seed, plan.clients.join(" "), options.dir.display());
     process.spawn();
     process.serves()?;
-    let mut client = raw::Client::connect(broker);
-    for (topic, partitions) in [(Topic::In, INPUTS), (Topic::Out, OUTPUTS)] {
-        assert_eq!(client.create_topic(topic.name(), partitions), 0, "{}", topic.name());
-    }
-    clients::queue::prepare(&mut client);
+    clients::prepare(&mut raw::Client::connect(broker));
     Ok(play(&run, &plan, Rounds::new(&run, &plan, process)))
 }
 

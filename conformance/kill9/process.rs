@@ -20,6 +20,8 @@ pub(crate) struct Broker {
     port: u16,
     advertised: SocketAddr,
     transaction_version: i16,
+    /// These variables override the usual settings.
+    variables: Vec<(String, String)>,
     starts: u32,
     child: Option<Child>,
 }
@@ -45,7 +47,17 @@ impl Broker {
         transaction_version: i16,
     ) -> Self {
         let (program, dir, notes) = (program.to_owned(), dir.to_owned(), notes.to_owned());
-        Self { program, dir, notes, port, advertised, transaction_version, starts: 0, child: None }
+        Self {
+            program,
+            dir,
+            notes,
+            port,
+            advertised,
+            transaction_version,
+            variables: Vec::new(),
+            starts: 0,
+            child: None,
+        }
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -56,18 +68,35 @@ impl Broker {
         self.starts
     }
 
-    /// Starts the process without waiting. Successive startups cycle through journal sizes.
-    pub(crate) fn spawn(&mut self) {
-        assert!(self.child.is_none(), "one broker at a time");
-        self.starts += 1;
+    /// Sets a variable for later startups and commands.
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.to_owned()));
+    }
+
+    pub(crate) fn data_dir(&self) -> PathBuf {
+        self.dir.join("data")
+    }
+
+    /// The log of all startups.
+    pub(crate) fn log(&self) -> String {
+        std::fs::read_to_string(self.notes.join("broker.log")).unwrap()
+    }
+
+    /// The program with this broker's settings. Successive startups cycle through journal sizes.
+    pub(crate) fn command(&self) -> Command {
         let mut command = quiet(&self.program, &self.dir);
+        // A developer's keys, endpoint or proxy must not lead a cluster's broker anywhere else.
+        let leads_away = |name: &str| name.starts_with("AWS_") || name.to_lowercase().ends_with("_proxy");
+        for (name, _) in std::env::vars().filter(|(name, _)| leads_away(name)) {
+            command.env_remove(name);
+        }
         let journal_bytes = match self.starts % 5 {
             0 => 0,
             1 | 3 => 256 << 10,
             _ => 64 << 20,
         };
         let settings = [
-            ("DATA_DIR", self.dir.join("data").display().to_string()),
+            ("DATA_DIR", self.data_dir().display().to_string()),
             ("ADMIN__BIND", "127.0.0.1:0".to_owned()),
             ("LISTENERS__EXTERNAL__BIND", self.address().to_string()),
             ("LISTENERS__EXTERNAL__ADVERTISED", self.advertised.to_string()),
@@ -85,8 +114,16 @@ impl Broker {
         for (name, value) in settings {
             command.env(format!("ONCELOG_{name}"), value);
         }
+        command.envs(self.variables.iter().cloned());
+        command
+    }
+
+    /// Starts the process without waiting.
+    pub(crate) fn spawn(&mut self) {
+        assert!(self.child.is_none(), "one broker at a time");
+        self.starts += 1;
         let log = File::options().create(true).append(true).open(self.notes.join("broker.log")).unwrap();
-        let child = self.run(&mut command, log);
+        let child = self.run(&mut self.command(), log);
         let mut pid = File::create(self.notes.join("broker.pid")).unwrap();
         write!(pid, "{}", child.id()).unwrap();
         self.child = Some(child);
@@ -110,6 +147,11 @@ impl Broker {
             }
             std::thread::sleep(Duration::from_millis(2));
         }
+    }
+
+    /// Whether it was started, and has not been seen to end.
+    pub(crate) fn is_started(&self) -> bool {
+        self.child.is_some()
     }
 
     /// Fails if the process has exited unexpectedly.
@@ -155,7 +197,7 @@ impl Broker {
         Err(Failed(format!("told to stop, the broker did not within {PATIENCE:?}")))
     }
 
-    fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(self.child.as_ref().unwrap()), signal).unwrap();
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::dice::Dice;
+use crate::route::Route;
 
 /// The APIs that are safe to repeat at any time: Produce (by its sequence), InitProducerId and AddPartitionsToTxn.
 const REPEATABLE: [i16; 3] = [0, 22, 24];
@@ -20,7 +21,7 @@ const LARGEST: usize = 1 << 20;
 
 /// State shared by all connections.
 struct Network {
-    broker: SocketAddr,
+    broker: Route,
     seed: u64,
     connections: AtomicU64,
     over: AtomicBool,
@@ -36,7 +37,7 @@ pub(crate) struct Proxy {
 }
 
 impl Proxy {
-    pub(crate) fn start(seed: u64, port: u16, broker: SocketAddr) -> io::Result<Self> {
+    pub(crate) fn start(seed: u64, port: u16, broker: Route) -> io::Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", port))?;
         let address = listener.local_addr()?;
         let (connections, over) = (AtomicU64::new(0), AtomicBool::new(false));
@@ -66,7 +67,7 @@ impl Network {
                 return;
             }
             // If the broker is down, the client's connection is closed.
-            if let (Ok(client), Ok(broker)) = (client, TcpStream::connect(self.broker)) {
+            if let (Ok(client), Some(broker)) = (client, self.broker.connect(TcpStream::connect)) {
                 let network = Arc::clone(self);
                 std::thread::spawn(move || network.carry(client, broker));
             }
@@ -166,7 +167,7 @@ impl Network {
         let network = Arc::clone(self);
         std::thread::spawn(move || {
             std::thread::sleep(after);
-            if let Ok(mut broker) = TcpStream::connect(network.broker) {
+            if let Some(mut broker) = network.broker.connect(TcpStream::connect) {
                 let response = broker.set_read_timeout(Some(Duration::from_secs(5)));
                 let response = response.and_then(|()| broker.write_all(&frame)).and_then(|()| read_frame(&mut broker));
                 // The sender no longer waits for the response.

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use kafka_protocol::messages::ListTransactionsRequest;
 use rdkafka::consumer::{BaseConsumer, Consumer};
-use rdkafka::error::KafkaError;
 use rdkafka::{Message, Offset, TopicPartitionList};
 
-use crate::clients::{GROUP, INPUTS, OUTPUTS, Reconnecting, Run};
+use crate::clients::{GROUP, INPUTS, Mode, OUTPUTS, Reconnecting, Run};
 use crate::dice::Dice;
 use crate::history::{AnomalyKind, Part, Topic, View};
 use crate::librdkafka::is_passing;
@@ -34,7 +33,14 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
         View::Committed => "read_committed",
         View::Uncommitted => "read_uncommitted",
     };
-    let consumer: BaseConsumer = crate::librdkafka::consumer(&run.bootstrap(), "nobody", level);
+    let mut config = crate::librdkafka::client(&run.bootstrap());
+    config
+        .set("group.id", "nobody")
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "error")
+        .set("fetch.wait.max.ms", run.mode.idle().as_millis().to_string())
+        .set("isolation.level", level);
+    let consumer: BaseConsumer = config.create().unwrap();
     let mut from_start = TopicPartitionList::new();
     for part in parts() {
         from_start.add_partition_offset(part.topic.name(), part.number, Offset::Offset(0)).unwrap();
@@ -47,7 +53,7 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
                 let payload = String::from_utf8_lossy(message.payload().unwrap_or_default());
                 run.history.lock().consumed(view, part, message.offset(), &payload);
             }
-            Some(Err(KafkaError::PartitionEOF(_))) | None => {}
+            None => {}
             Some(Err(error)) if is_passing(&error) => {}
             Some(Err(error)) => {
                 run.history.lock().wrong(AnomalyKind::Missed, None, format!("the {view:?} consumer: {error}"));
@@ -73,7 +79,7 @@ pub(crate) fn poll(run: &Run, over: &AtomicBool) {
         for number in 0..INPUTS {
             poller.group(GROUP, number);
         }
-        std::thread::sleep(Duration::from_millis(20));
+        std::thread::sleep(run.mode.idle());
     }
 }
 
@@ -85,7 +91,7 @@ pub(crate) struct Poller<'a> {
 
 impl<'a> Poller<'a> {
     pub(crate) fn new(run: &'a Run) -> Self {
-        Self { run, line: Reconnecting::new(run, run.broker, "asker") }
+        Self { run, line: Reconnecting::new(run, &run.broker, "asker") }
     }
 
     /// Requests a partition's end offset in this view and records it in the history.
@@ -127,6 +133,9 @@ impl<'a> Poller<'a> {
             history.ends_at(View::Committed, part, (known[0], fetched.last_stable));
             history.ends_at(View::Uncommitted, part, (known[1], fetched.high_watermark));
             let Some(last) = fetched.batches().last().map(|batch| batch.last_offset) else {
+                if self.run.mode == Mode::Cluster && at < limit {
+                    return false;
+                }
                 history.wrong(
                     AnomalyKind::LostWrite,
                     None,

@@ -5,21 +5,15 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::checker::Checker;
 use crate::child::now;
-use crate::clients::{GROUP, INPUTS, Reconnecting, Run, queue};
+use crate::clients::{Reconnecting, Run, queue};
 use crate::dice::Dice;
 use crate::fault::Fault;
-use crate::history::{AnomalyKind, Kind, Part, Rest, Topic, View};
+use crate::history::{AnomalyKind, Kind, Part, Topic};
 use crate::process::{Broker, Failed};
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, produce_request};
-use crate::readers::{Poller, parts};
-
-/// How long clients may take to finish an attempt. This exceeds all their own timeouts.
-const OUTCOME: Duration = Duration::from_secs(25);
-/// How long transactions may take to time out and have their markers written.
-const AT_REST: Duration = Duration::from_secs(10);
-const GLANCE: Duration = Duration::from_millis(10);
 
 /// The options of a run.
 pub(crate) struct Plan {
@@ -37,15 +31,13 @@ pub(crate) struct Rounds<'a> {
     plan: &'a Plan,
     broker: Broker,
     dice: Dice,
-    poller: Poller<'a>,
-    /// The offset up to which each partition has been checked.
-    checked: BTreeMap<Part, i64>,
+    checker: Checker<'a>,
 }
 
 impl<'a> Rounds<'a> {
     pub(crate) fn new(run: &'a Run, plan: &'a Plan, broker: Broker) -> Self {
-        let (dice, poller) = (Dice::new(run.seed, 1 << 42), Poller::new(run));
-        Self { run, plan, broker, dice, poller, checked: BTreeMap::new() }
+        let (dice, checker) = (Dice::new(run.seed, 1 << 42), Checker::new(run, &plan.clients));
+        Self { run, plan, broker, dice, checker }
     }
 
     /// Runs rounds until one finds an anomaly. Returns the number of rounds run.
@@ -92,66 +84,13 @@ impl<'a> Rounds<'a> {
         let mut probe = || probe(self.run);
         fault.inject(&mut self.broker, &mut self.dice, &self.plan.volume, &mut probe)?;
         std::thread::sleep(self.plan.work.saturating_sub(before));
-        self.rest(AT_REST)
+        self.rest()
     }
 
-    /// Pauses the clients, waits for transactions to end, then reads and checks the new records.
-    fn rest(&mut self, at_rest: Duration) -> Result<(), Failed> {
-        let busy = self.run.gate.shut(OUTCOME);
+    fn rest(&mut self) -> Result<(), Failed> {
+        let has_paused = self.checker.pause();
         self.broker.runs()?;
-        if !busy.is_empty() {
-            let detail = format!("without an outcome within {OUTCOME:?}: {}", busy.join(", "));
-            self.run.history.lock().wrong(AnomalyKind::Stuck, None, detail);
-            return Ok(());
-        }
-        let mut rest = self.settle(at_rest)?;
-        for (part, stable, high_watermark) in &rest.ends {
-            let from = self.checked.insert(*part, *stable).unwrap_or(0);
-            // A partition that is being opened or reloaded returns a retriable error.
-            let read = (0..40).any(|tries| {
-                std::thread::sleep(Duration::from_millis(if tries == 0 { 0 } else { 250 }));
-                self.poller.read(View::Uncommitted, *part, (from, *high_watermark))
-                    && self.poller.read(View::Committed, *part, (from, *stable))
-            });
-            if !read {
-                return Err(Failed::new(&format!("{part} cannot be read")));
-            }
-        }
-        rest.processors = (GROUP.to_owned(), BTreeMap::new());
-        for number in 0..INPUTS {
-            let stands = patiently("a group's offset", || self.poller.group(GROUP, number))?;
-            rest.processors.1.insert(number, stands);
-        }
-        for name in self.plan.clients.iter().filter(|name| name.starts_with("raw")) {
-            let stands = patiently("a client's own offset", || self.poller.group(name, 0))?;
-            rest.own.insert(name.clone(), stands);
-        }
-        let began = now();
-        while !self.run.history.lock().not_consumed().is_empty() && began.elapsed() < AT_REST {
-            std::thread::sleep(GLANCE);
-        }
-        self.run.history.lock().check(&rest);
-        patiently("the share group's progress", || queue::check(self.run)).map(drop)
-    }
-
-    /// Waits until no transaction is open or blocks a last stable offset, and returns that state.
-    fn settle(&mut self, at_most: Duration) -> Result<Rest, Failed> {
-        let began = now();
-        loop {
-            let mut ends = Vec::new();
-            for part in parts() {
-                let poller = &mut self.poller;
-                let stable = patiently("a last stable offset", || poller.end(part, View::Committed))?;
-                let high_watermark = patiently("a high watermark", || poller.end(part, View::Uncommitted))?;
-                ends.push((part, stable, high_watermark));
-            }
-            let open = patiently("the transactions", || self.poller.open())?;
-            let settled = open.is_empty() && ends.iter().all(|(_, stable, high_watermark)| stable == high_watermark);
-            if settled || began.elapsed() > at_most {
-                return Ok(Rest { ends, open, ..Rest::default() });
-            }
-            std::thread::sleep(GLANCE);
-        }
+        if has_paused { self.checker.check() } else { Ok(()) }
     }
 
     /// Restarts the broker cleanly and checks all records again.
@@ -159,8 +98,8 @@ impl<'a> Rounds<'a> {
         self.broker.terminate()?;
         self.broker.spawn();
         self.broker.serves()?;
-        self.checked.clear();
-        self.rest(AT_REST)?;
+        self.checker.rewind();
+        self.rest()?;
         queue::drain(self.run);
         self.broker.terminate()
     }
@@ -171,22 +110,9 @@ impl<'a> Rounds<'a> {
     }
 }
 
-fn patiently<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Failed> {
-    let began = now();
-    loop {
-        if let Some(answer) = ask() {
-            return Ok(answer);
-        }
-        if began.elapsed() > AT_REST {
-            return Err(Failed::new(&format!("{what} cannot be had within {AT_REST:?}")));
-        }
-        std::thread::sleep(GLANCE);
-    }
-}
-
 /// Produces a batch while the disk is full. Any error must be retriable.
 fn probe(run: &Run) {
-    let mut line = Reconnecting::new(run, run.broker, "probe");
+    let mut line = Reconnecting::new(run, &run.broker, "probe");
     let mut codes: BTreeMap<i16, u32> = BTreeMap::new();
     for number in 0..5 {
         let part = Part { topic: Topic::Out, number };

@@ -8,14 +8,15 @@ pub(crate) mod queue;
 mod raw;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::dice::Dice;
 use crate::gate::Gate;
-use crate::history::History;
+use crate::history::{History, Topic};
+use crate::route::Route;
 
 pub(crate) use processor::GROUP;
 pub(crate) use raw::{RETRIABLE, Reconnecting};
@@ -27,13 +28,33 @@ pub(crate) const OUTPUTS: i32 = 6;
 /// Limits how long an abandoned transaction blocks consumers.
 pub(crate) const TRANSACTION_TIMEOUT_MS: i32 = 1_500;
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    SingleNode,
+    /// Many clusters share the machine, so the load is light. A fetch may be empty while its records are downloaded.
+    Cluster,
+}
+
+impl Mode {
+    /// The pause between a writer's attempts.
+    fn pause(self) -> Duration {
+        Duration::from_millis(if self == Self::Cluster { 120 } else { 0 })
+    }
+
+    /// How long a reader waits before it asks again.
+    pub(crate) fn idle(self) -> Duration {
+        Duration::from_millis(if self == Self::Cluster { 400 } else { 20 })
+    }
+}
+
 /// State shared by all threads of a run.
 pub(crate) struct Run {
     pub(crate) seed: u64,
+    pub(crate) mode: Mode,
     /// The address of the fault-injecting proxy.
-    pub(crate) proxy: SocketAddr,
+    pub(crate) proxy: Route,
     /// The broker's direct address.
-    pub(crate) broker: SocketAddr,
+    pub(crate) broker: Route,
     pub(crate) history: Mutex<History>,
     pub(crate) queue: Mutex<queue::Ledger>,
     pub(crate) gate: Gate,
@@ -50,8 +71,26 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// The clients use the classic protocols, and wait at a shut gate.
+    pub(crate) fn new(seed: u64, mode: Mode, proxy: Route, broker: Route) -> Self {
+        Self {
+            seed,
+            mode,
+            proxy,
+            broker,
+            history: Mutex::default(),
+            queue: Mutex::default(),
+            gate: Gate::new(),
+            group_protocol: "classic".to_owned(),
+            offers_version_2: false,
+            version_2_ends: AtomicU32::new(0),
+            refuses: AtomicBool::new(false),
+            refusals: Mutex::default(),
+        }
+    }
+
     pub(crate) fn bootstrap(&self) -> String {
-        self.proxy.to_string()
+        self.proxy.first().to_string()
     }
 }
 
@@ -61,6 +100,14 @@ trait Client {
 
     /// Waits for requests in flight. The client then writes nothing until its next attempt.
     fn rest(&mut self) {}
+}
+
+/// Creates the clients' topics.
+pub(crate) fn prepare(client: &mut crate::raw::Client) {
+    for (topic, partitions) in [(Topic::In, INPUTS), (Topic::Out, OUTPUTS)] {
+        assert_eq!(client.create_topic(topic.name(), partitions), 0, "{}", topic.name());
+    }
+    queue::prepare(client);
 }
 
 pub(crate) fn names(count: usize) -> Vec<String> {
@@ -94,5 +141,6 @@ pub(crate) fn work(run: &Run, name: &str, number: u64) {
             }
         }
         client.attempt();
+        std::thread::sleep(run.mode.pause());
     }
 }

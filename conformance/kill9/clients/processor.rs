@@ -161,7 +161,7 @@ fn member(run: &Run, name: &str) -> BaseConsumer<Assignment> {
         .set("enable.auto.commit", "false")
         .set("isolation.level", "read_committed")
         .set("auto.offset.reset", "earliest")
-        .set("fetch.wait.max.ms", "20");
+        .set("fetch.wait.max.ms", run.mode.idle().as_millis().to_string());
     if run.group_protocol == "consumer" && name.starts_with("processor-b") {
         config.set("group.protocol", "consumer");
     } else {

@@ -69,7 +69,7 @@ pub(super) struct Enqueuer<'a> {
 
 impl<'a> Enqueuer<'a> {
     pub(super) fn new(run: &'a Run, name: &str, dice: Dice) -> Self {
-        Self { run, dice, line: Reconnecting::new(run, run.proxy, name), producer: None }
+        Self { run, dice, line: Reconnecting::new(run, &run.proxy, name), producer: None }
     }
 
     fn transact(&mut self) -> Option<(Pid, i32)> {
@@ -122,7 +122,7 @@ pub(super) struct Worker<'a> {
 
 impl<'a> Worker<'a> {
     pub(super) fn new(run: &'a Run, name: &str, dice: Option<Dice>) -> Self {
-        let line = Reconnecting::new(run, if dice.is_some() { run.proxy } else { run.broker }, name);
+        let line = Reconnecting::new(run, if dice.is_some() { &run.proxy } else { &run.broker }, name);
         Self { run, name: name.to_owned(), dice, line, session: None, held: Vec::new() }
     }
 
@@ -208,7 +208,7 @@ fn wrong(run: &Run, what: AnomalyKind, offset: i64, why: &str) {
 /// Checks that the group has passed no record that was not accepted. Returns whether it has reached the end, or `None` if
 /// the broker cannot tell at present.
 pub(crate) fn check(run: &Run) -> Option<bool> {
-    let mut line = Reconnecting::new(run, run.broker, "checker");
+    let mut line = Reconnecting::new(run, &run.broker, "checker");
     let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(JOBS).into()).with_topics(None);
     let described = line.ask(0, &DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]))?;
     let start = described.groups[0].topics.first().map_or(0, |topic| topic.partitions[0].start_offset);

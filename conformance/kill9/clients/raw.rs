@@ -3,7 +3,6 @@
 //! so the delayed requests arrive during its later transactions.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -20,6 +19,7 @@ use crate::raw::txn::{
     Member, add_offsets_request, add_partitions_request, end_txn_request, init_producer_request,
     txn_offset_commit_request,
 };
+use crate::route::Route;
 
 const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 /// Retriable error codes: leader or coordinator unavailable, timeout, concurrent transactions, disk full.
@@ -61,7 +61,7 @@ impl Protocol {
 /// A connection that reconnects when needed.
 pub(crate) struct Reconnecting<'a> {
     run: &'a Run,
-    address: SocketAddr,
+    route: &'a Route,
     name: String,
     client: Option<raw::Client>,
 }
@@ -82,15 +82,15 @@ pub(super) struct Raw<'a> {
 }
 
 impl<'a> Reconnecting<'a> {
-    pub(crate) fn new(run: &'a Run, address: SocketAddr, name: &str) -> Self {
-        Self { run, address, name: name.to_owned(), client: None }
+    pub(crate) fn new(run: &'a Run, route: &'a Route, name: &str) -> Self {
+        Self { run, route, name: name.to_owned(), client: None }
     }
 
     /// Sends a request once. Without a response, its outcome is unknown.
     pub(crate) fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         if self.client.is_none() {
-            let client = raw::Client::try_connect(self.address);
-            self.client = client.ok().map(|client| client.named(Some(&self.name)));
+            let client = self.route.connect(raw::Client::try_connect);
+            self.client = client.map(|client| client.named(Some(&self.name)));
         }
         match self.client.as_mut()?.try_call(version, request) {
             Ok(answer) => Some(answer),
@@ -103,7 +103,7 @@ impl<'a> Reconnecting<'a> {
     }
 
     /// Retries until the response is final. Also returns whether a response was lost.
-    fn settle<R: Request>(
+    pub(crate) fn settle<R: Request>(
         &mut self,
         version: i16,
         request: &R,
@@ -135,7 +135,7 @@ impl<'a> Reconnecting<'a> {
 
 impl<'a> Raw<'a> {
     pub(super) fn new(run: &'a Run, name: &str, dice: Dice) -> Self {
-        let line = Reconnecting::new(run, run.proxy, name);
+        let line = Reconnecting::new(run, &run.proxy, name);
         let (owner, before, plain, sequences) = (None, None, None, BTreeMap::new());
         Self {
             run,

@@ -1,0 +1,110 @@
+//! Pauses the clients, and compares what they were told with what the broker has.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::child::now;
+use crate::clients::{GROUP, INPUTS, Run, queue};
+use crate::history::{AnomalyKind, Part, Rest, View};
+use crate::process::Failed;
+use crate::readers::{Poller, parts};
+
+/// How long clients may take to finish an attempt. This exceeds all their own timeouts.
+const OUTCOME: Duration = Duration::from_secs(25);
+/// How long transactions may take to time out and have their markers written.
+const AT_REST: Duration = Duration::from_secs(10);
+const GLANCE: Duration = Duration::from_millis(10);
+
+pub(crate) struct Checker<'a> {
+    run: &'a Run,
+    clients: Vec<String>,
+    poller: Poller<'a>,
+    /// The offset up to which each partition has been checked.
+    checked: BTreeMap<Part, i64>,
+}
+
+impl<'a> Checker<'a> {
+    pub(crate) fn new(run: &'a Run, clients: &[String]) -> Self {
+        Self { run, clients: clients.to_vec(), poller: Poller::new(run), checked: BTreeMap::new() }
+    }
+
+    /// Pauses the clients. If one hangs, this records an anomaly and returns false.
+    pub(crate) fn pause(&self) -> bool {
+        let busy = self.run.gate.shut(OUTCOME);
+        if !busy.is_empty() {
+            let detail = format!("without an outcome within {OUTCOME:?}: {}", busy.join(", "));
+            self.run.history.lock().wrong(AnomalyKind::Stuck, None, detail);
+        }
+        busy.is_empty()
+    }
+
+    /// Makes the next check read all records again.
+    pub(crate) fn rewind(&mut self) {
+        self.checked.clear();
+    }
+
+    /// Waits for transactions to end, then reads and checks the new records.
+    pub(crate) fn check(&mut self) -> Result<(), Failed> {
+        let mut rest = self.settle()?;
+        for (part, stable, high_watermark) in &rest.ends {
+            let from = self.checked.insert(*part, *stable).unwrap_or(0);
+            // A partition that is being opened or reloaded returns a retriable error.
+            let read = (0..40).any(|tries| {
+                std::thread::sleep(Duration::from_millis(if tries == 0 { 0 } else { 250 }));
+                self.poller.read(View::Uncommitted, *part, (from, *high_watermark))
+                    && self.poller.read(View::Committed, *part, (from, *stable))
+            });
+            if !read {
+                return Err(Failed::new(&format!("{part} cannot be read")));
+            }
+        }
+        rest.processors = (GROUP.to_owned(), BTreeMap::new());
+        for number in 0..INPUTS {
+            let stands = patiently("a group's offset", || self.poller.group(GROUP, number))?;
+            rest.processors.1.insert(number, stands);
+        }
+        for name in self.clients.iter().filter(|name| name.starts_with("raw")) {
+            let stands = patiently("a client's own offset", || self.poller.group(name, 0))?;
+            rest.own.insert(name.clone(), stands);
+        }
+        let began = now();
+        while !self.run.history.lock().not_consumed().is_empty() && began.elapsed() < AT_REST {
+            std::thread::sleep(GLANCE);
+        }
+        self.run.history.lock().check(&rest);
+        patiently("the share group's progress", || queue::check(self.run)).map(drop)
+    }
+
+    /// Waits until no transaction is open or blocks a last stable offset, and returns that state.
+    fn settle(&mut self) -> Result<Rest, Failed> {
+        let began = now();
+        loop {
+            let mut ends = Vec::new();
+            for part in parts() {
+                let poller = &mut self.poller;
+                let stable = patiently("a last stable offset", || poller.end(part, View::Committed))?;
+                let high_watermark = patiently("a high watermark", || poller.end(part, View::Uncommitted))?;
+                ends.push((part, stable, high_watermark));
+            }
+            let open = patiently("the transactions", || self.poller.open())?;
+            let settled = open.is_empty() && ends.iter().all(|(_, stable, high_watermark)| stable == high_watermark);
+            if settled || began.elapsed() > AT_REST {
+                return Ok(Rest { ends, open, ..Rest::default() });
+            }
+            std::thread::sleep(self.run.mode.idle() / 2);
+        }
+    }
+}
+
+fn patiently<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Failed> {
+    let began = now();
+    loop {
+        if let Some(answer) = ask() {
+            return Ok(answer);
+        }
+        if began.elapsed() > AT_REST {
+            return Err(Failed::new(&format!("{what} cannot be had within {AT_REST:?}")));
+        }
+        std::thread::sleep(GLANCE);
+    }
+}

@@ -1,0 +1,234 @@
+//! A database that is away, refuses writes or fails over, while the cluster loses nothing.
+
+use std::time::Duration;
+
+use oncelog_test_support::servers::Postgres;
+
+use super::fixture::{Cluster, JOURNAL};
+use super::load::Load;
+use super::node::FOLLOWS;
+use super::records::{Open, PAIRS, TICKS};
+use super::relay::Link;
+use super::{throughout, wait};
+use crate::raw::Client;
+use crate::raw::batch::Batch;
+use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::data::{Appended, fetch_request, produce_request};
+
+const CUT_OFF: &str = "cut off from the database";
+
+/// The clients at work, a transaction that is open, and a connection to the first broker.
+struct Busy {
+    load: Load,
+    open: Open,
+    client: Client,
+}
+
+impl Busy {
+    fn on(cluster: &mut Cluster<'_>) -> Self {
+        let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+        Self { load, open, client: Client::connect(cluster.nodes[0].process.address()) }
+    }
+
+    /// The first broker must acknowledge nothing, say why it is not ready, and close its connections.
+    #[track_caller]
+    fn expect_outage(&mut self, cluster: &mut Cluster<'_>, reason: &str) {
+        let answer = self.client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes()));
+        assert!(!answer.is_ok_and(|answer| Appended::of(&answer).code == 0), "a record is acknowledged");
+        cluster.nodes[0].await_unready(CUT_OFF);
+        cluster.nodes[0].await_unready(reason);
+        let mut client = Client::connect(cluster.nodes[0].process.address());
+        assert!(client.try_call(12, &fetch_request(PAIRS, 0, 0, ReadCommitted)).is_err(), "a Fetch is answered");
+        wait("a metric that shows it", || cluster.nodes[0].metric("leader") == 0.0);
+    }
+
+    /// The first broker must go on with its state.
+    #[track_caller]
+    fn expect_same_leader(self, cluster: &mut Cluster<'_>) {
+        assert_eq!(cluster.leader(), 0);
+        self.finish(cluster);
+        cluster.nodes[0].assert_first_life();
+    }
+
+    #[track_caller]
+    fn finish(self, cluster: &mut Cluster<'_>) {
+        cluster.pairs.commit(&self.open);
+        cluster.pairs.check();
+        self.load.finish();
+    }
+}
+
+/// The database commits appends whose answers never arrive.
+pub(super) fn lost_answers(cluster: &mut Cluster<'_>) {
+    let relay = cluster.relay_database();
+    cluster.start();
+    let (busy, cuts) = (Busy::on(cluster), cluster.long_or(40, 10));
+    for link in std::iter::repeat_n(Link::CutsAnswer, cuts).chain([Link::SwallowsAnswer]) {
+        relay.set(link);
+        cluster.pairs.commit_one();
+        wait("a lost answer", || relay.link() == Link::Open);
+    }
+    wait("a failed append for each", || cluster.nodes[0].metric("failed_appends_total") > cuts as f64);
+    busy.expect_same_leader(cluster);
+    assert_eq!(cluster.nodes[0].metric("resent_groups_total"), 0.0);
+}
+
+/// Only the leader loses the database: first while it is alone, and then with a follower.
+pub(super) fn cut_off(cluster: &mut Cluster<'_>) {
+    let relay = cluster.relay_database();
+    cluster.start();
+    let mut busy = Busy::on(cluster);
+    relay.set(Link::Silent);
+    busy.expect_outage(cluster, CUT_OFF);
+    relay.set(Link::Open);
+    cluster.await_lead_of(0);
+    busy.load.work();
+    cluster.nodes[0].assert_first_life();
+
+    cluster.follow(1);
+    busy.client = Client::connect(cluster.nodes[0].process.address());
+    relay.set(Link::Silent);
+    busy.expect_outage(cluster, CUT_OFF);
+    cluster.await_lead_of(1);
+    busy.load.work();
+    relay.set(Link::Open);
+    cluster.nodes[0].await_unready(FOLLOWS);
+    busy.finish(cluster);
+}
+
+/// The primary is paused for longer than the brokers wait for an answer.
+pub(super) fn silent(cluster: &mut Cluster<'_>) {
+    let database = cluster.own_database();
+    cluster.start_both();
+    let mut busy = Busy::on(cluster);
+    database.primary.pause();
+    busy.expect_outage(cluster, "did not answer");
+    cluster.nodes[1].await_unready("did not answer");
+    database.primary.resume();
+    // Both were waiting for an answer, so either may be first.
+    let leader = cluster.leader();
+    cluster.say(if leader == 0 { "the same leader went on" } else { "the follower took over" });
+    busy.finish(cluster);
+}
+
+pub(super) fn restart(cluster: &mut Cluster<'_>) {
+    let mut database = cluster.own_database();
+    cluster.start_both();
+    let (mut busy, brief) = (Busy::on(cluster), cluster.pairs.begin_brief());
+    database.primary.stop();
+    busy.expect_outage(cluster, "refuses connections");
+    cluster.nodes[1].await_unready("refuses connections");
+    database.primary.start();
+    // The checks end only when the brief transaction has expired.
+    busy.expect_same_leader(cluster);
+    assert_ne!(cluster.pairs.try_commit(&brief), 0);
+}
+
+pub(super) fn promoted_standby(cluster: &mut Cluster<'_>) {
+    let mut database = cluster.own_database();
+    cluster.start_both();
+    let mut busy = Busy::on(cluster);
+    database.primary.stop();
+    busy.expect_outage(cluster, "is a standby");
+    database.standby().promote();
+    busy.expect_same_leader(cluster);
+    cluster.nodes[0].await_saying("no synchronous standby");
+    assert_eq!(cluster.nodes[0].metric("resent_groups_total"), 0.0, "the standby lacked confirmed groups");
+}
+
+/// From here on the primary commits alone, as it does under a manager that falls back to asynchronous commits.
+pub(super) fn leave_standby_behind(database: &mut Postgres) {
+    database.primary.set("synchronous_standby_names", "");
+    database.standby().stop();
+}
+
+/// Stops the primary, and promotes the standby that was left behind. Returns how many groups it lacks.
+pub(super) fn fail_over_with_loss(database: &mut Postgres) -> i64 {
+    let last = format!("SELECT max(number) FROM {JOURNAL}");
+    let before: i64 = database.primary.sql(&last).parse().unwrap();
+    database.primary.stop();
+    database.standby().start();
+    let lost = before - database.standby().sql(&last).parse::<i64>().unwrap();
+    assert!(lost > 0, "the standby has every group");
+    database.standby().promote();
+    lost
+}
+
+/// The lost groups span a checkpoint and a trim.
+pub(super) fn loss_repaired(cluster: &mut Cluster<'_>) {
+    let mut database = cluster.own_database();
+    cluster.start_both();
+    let busy = Busy::on(cluster);
+    leave_standby_behind(&mut database);
+    cluster.pairs.commit_one();
+    cluster.checkpoint(0);
+    busy.load.work();
+    let lost = fail_over_with_loss(&mut database);
+    let resent =
+        |cluster: &Cluster<'_>| cluster.nodes.iter().map(|node| node.metric("resent_groups_total")).sum::<f64>();
+    wait("groups that are sent again", || resent(cluster) > 0.0);
+    let leader = cluster.leader();
+    cluster.say(&format!("the standby lacked {lost} groups, and {} were counted as sent again", resent(cluster)));
+    assert_eq!(cluster.nodes[leader].metric("halted"), 0.0);
+    // A new process knows only what the database and the bucket have.
+    cluster.nodes.iter_mut().for_each(|node| node.destroy());
+    cluster.lead(0);
+    busy.finish(cluster);
+}
+
+pub(super) fn read_only(cluster: &mut Cluster<'_>) {
+    cluster.start_both();
+    let mut busy = Busy::on(cluster);
+    let (name, set) = (cluster.name, "default_transaction_read_only");
+    cluster.administer(&format!("ALTER DATABASE \"{name}\" SET {set} = on"));
+    cluster
+        .administer(&format!("SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE datname = '{name}'"));
+    busy.expect_outage(cluster, "is read-only");
+    cluster.administer(&format!("ALTER DATABASE \"{name}\" RESET {set}"));
+    busy.expect_same_leader(cluster);
+}
+
+/// A trigger answers every append as a server does that cannot extend a table.
+pub(super) fn full(cluster: &mut Cluster<'_>) {
+    cluster.start_both();
+    cluster.sql(
+        "CREATE TABLE public.is_full (); GRANT SELECT ON public.is_full TO oncelog;
+        CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF EXISTS (SELECT FROM public.is_full) THEN RAISE disk_full; END IF; RETURN NEW; END $$",
+    );
+    for table in 0..3 {
+        cluster.sql(&format!("CREATE TRIGGER refuse BEFORE INSERT ON oncelog.journal_{table} FOR EACH ROW EXECUTE FUNCTION public.refuse()"));
+    }
+    let mut busy = Busy::on(cluster);
+    cluster.sql("INSERT INTO public.is_full DEFAULT VALUES");
+    busy.expect_outage(cluster, "has a full disk");
+    cluster.sql("DELETE FROM public.is_full");
+    // The follower could read all along, so its claim is due, and either may be first.
+    cluster.leader();
+    busy.finish(cluster);
+}
+
+/// A session holds the lock that `pg_dump` takes.
+pub(super) fn held_table(cluster: &mut Cluster<'_>) {
+    const HOLD: &str =
+        "LOCK oncelog.journal_0, oncelog.journal_1, oncelog.journal_2 IN ACCESS SHARE MODE; SELECT pg_sleep(90)";
+    cluster.start();
+    let busy = Busy::on(cluster);
+    wait("a first trim", || cluster.journal().0 > 0);
+    let holder = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
+    let held = std::thread::scope(|scope| {
+        let session = scope.spawn(|| cluster.servers.database.primary.sql_in(cluster.name, HOLD));
+        wait("the lock", || cluster.sql(&format!("SELECT count(*) {holder}")) == "1");
+        let held = cluster.journal();
+        (0..4).for_each(|_| cluster.checkpoint(0));
+        throughout(Duration::from_secs(cluster.long_or(5, 1)), || busy.load.work());
+        let grown = cluster.journal();
+        cluster.sql(&format!("SELECT pg_terminate_backend(pid) {holder}"));
+        assert!(session.join().unwrap().is_err(), "the lock ended early");
+        assert!(grown.0 == held.0 && grown.1 > held.1, "the journal was {held:?}, and is {grown:?}");
+        grown
+    });
+    wait("a journal without the groups that were held", || cluster.journal().0 > held.1);
+    assert_eq!(cluster.nodes[0].metric("failed_appends_total"), 0.0);
+    busy.expect_same_leader(cluster);
+}

@@ -1,0 +1,184 @@
+//! Broker processes in cluster mode, on PostgreSQL and SeaweedFS. See `conformance/cluster/README.md`.
+//!
+//! Each scenario has a thread, a database and a prefix in the bucket. It fails by panicking.
+
+mod brokers;
+mod bucket;
+mod database;
+mod fixture;
+mod load;
+mod node;
+mod records;
+mod relay;
+mod restore;
+mod settings;
+
+use std::io::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use lexopt::Arg::{Long, Short, Value};
+use oncelog_test_support::servers::{Servers, Standby};
+use parking_lot::Mutex;
+
+use crate::child::now;
+use fixture::Cluster;
+
+/// The time for anything that a scenario waits for. The machine may be busy with other suites.
+const PATIENCE: Duration = Duration::from_secs(45);
+const GLANCE: Duration = Duration::from_millis(40);
+
+type Scenario = (&'static str, fn(&mut Cluster<'_>));
+
+const ROUNDS: &[Scenario] =
+    &[("lost-disk", brokers::lost_disk), ("take-over", brokers::take_over), ("pause", brokers::pause)];
+
+/// The long ones stand first, so that the others run beside them.
+const FAILURES: &[Scenario] = &[
+    ("bucket-away", bucket::away),
+    ("silent-database", database::silent),
+    ("lost-answers", database::lost_answers),
+    ("wrong-settings", settings::wrong),
+    ("database-restart", database::restart),
+    ("promoted-standby", database::promoted_standby),
+    ("loss-repaired", database::loss_repaired),
+    ("loss-halted", restore::loss_halted),
+    ("journal-limit", bucket::journal_limit),
+    ("take-over-without-bucket", bucket::take_over_without),
+    ("lost-object", bucket::lost_object),
+    ("cut-off", database::cut_off),
+    ("read-only-database", database::read_only),
+    ("full-database", database::full),
+    ("held-table", database::held_table),
+    ("dropped-database", restore::dropped),
+    ("empty-database", restore::empty),
+    ("old-database", restore::old),
+    ("silent-leader", brokers::silent_leader),
+    ("cold-follower", brokers::cold_follower),
+    ("failing-cache", brokers::failing_cache),
+    ("full-cache", brokers::full_cache),
+    ("one-node-id", brokers::one_node_id),
+    ("secrets", settings::secrets),
+];
+
+struct Options {
+    broker: PathBuf,
+    dir: PathBuf,
+    /// A file system that a scenario may fill.
+    small_volume: Option<PathBuf>,
+    is_short: bool,
+    rounds: Option<u32>,
+    seed: u64,
+    /// How many failures are played at a time, beside the rounds.
+    jobs: usize,
+    names: Vec<String>,
+}
+
+fn parse() -> Result<Options, lexopt::Error> {
+    use lexopt::ValueExt;
+    let mut options = Options {
+        broker: PathBuf::new(),
+        dir: PathBuf::new(),
+        small_volume: None,
+        is_short: false,
+        rounds: None,
+        seed: u64::from(std::process::id()),
+        jobs: 4,
+        names: Vec::new(),
+    };
+    let known: Vec<_> = ROUNDS.iter().chain(FAILURES).map(|(name, _)| *name).chain(["rounds", "failures"]).collect();
+    let mut words = lexopt::Parser::from_args(std::env::args_os().skip(2));
+    while let Some(word) = words.next()? {
+        match word {
+            Long("broker") => options.broker = words.value()?.into(),
+            Long("dir") => options.dir = words.value()?.into(),
+            Long("small-volume") => options.small_volume = Some(words.value()?.into()),
+            Long("short") => options.is_short = true,
+            Long("rounds") => options.rounds = Some(words.value()?.parse()?),
+            Long("seed") => options.seed = words.value()?.parse()?,
+            Long("jobs") => options.jobs = words.value()?.parse::<std::num::NonZeroUsize>()?.get(),
+            Value(name) if known.iter().any(|known| name == *known) => options.names.push(name.string()?),
+            Value(name) => return Err(format!("{name:?} is none of: {}", known.join(" ")).into()),
+            Short(_) | Long(_) => return Err(word.unexpected()),
+        }
+    }
+    options.broker = options.broker.canonicalize().map_err(|error| format!("--broker: {error}"))?;
+    options.dir = options.dir.canonicalize().map_err(|error| format!("--dir: {error}"))?;
+    Ok(options)
+}
+
+impl Options {
+    fn chosen(&self, group: &str, scenarios: &[Scenario]) -> Vec<Scenario> {
+        let is_chosen = |name| self.names.is_empty() || self.names.iter().any(|it| it == name || it == group);
+        let can_run = |name| name != "full-cache" || self.small_volume.is_some();
+        let (chosen, skipped): (Vec<Scenario>, Vec<Scenario>) =
+            scenarios.iter().filter(|(name, _)| is_chosen(*name)).partition(|(name, _)| can_run(*name));
+        skipped.iter().for_each(|(name, _)| eprintln!("skipped: {name}, because only root may mount a small volume"));
+        chosen
+    }
+}
+
+pub(crate) fn main() -> ExitCode {
+    let options = match parse() {
+        Ok(options) => options,
+        Err(wrong) => {
+            eprintln!("cluster: {wrong}");
+            return ExitCode::from(2);
+        }
+    };
+    eprintln!("seed {}, in {}", options.seed, options.dir.display());
+    let (rounds, failures) = (options.chosen("rounds", ROUNDS), options.chosen("failures", FAILURES));
+    let (servers, waiting, failed) =
+        (Servers::start(Standby::Synchronous), Mutex::new(failures.iter()), Mutex::default());
+    let next = || waiting.lock().next();
+    let play = |scenario: &Scenario| play(&options, &servers, *scenario, &failed);
+    std::thread::scope(|scope| {
+        for scenario in &rounds {
+            scope.spawn(move || play(scenario));
+        }
+        for _ in 0..options.jobs {
+            scope.spawn(|| std::iter::from_fn(next).for_each(play));
+        }
+    });
+    let (count, failed) = (rounds.len() + failures.len(), failed.into_inner());
+    let said = writeln!(
+        std::io::stdout(),
+        "seed {} scenarios {count} failed {} {}",
+        options.seed,
+        failed.len(),
+        failed.join(" ")
+    );
+    if said.is_ok() && failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The thread has the scenario's name, which a panic prints.
+fn play(options: &Options, servers: &Servers, (name, scenario): Scenario, failed: &Mutex<Vec<&'static str>>) {
+    let began = now();
+    let played = || catch_unwind(AssertUnwindSafe(|| scenario(&mut Cluster::new(options, servers, name)))).is_ok();
+    let has_passed = std::thread::scope(|scope| {
+        std::thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, played).unwrap().join().unwrap()
+    });
+    eprintln!("{} {name} ({:.0} s)", if has_passed { "ok" } else { "FAILED" }, began.elapsed().as_secs_f32());
+    failed.lock().extend((!has_passed).then_some(name));
+}
+
+/// Polls until the condition holds.
+#[track_caller]
+fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+    let began = now();
+    while !holds() {
+        assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        std::thread::sleep(GLANCE);
+    }
+}
+
+/// Repeats a check for as long as a fault is to last.
+fn throughout(time: Duration, mut check: impl FnMut()) {
+    let began = now();
+    while began.elapsed() < time {
+        check();
+        std::thread::sleep(5 * GLANCE);
+    }
+}
