@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from typing import Any
 
 import helm_python as helm
 import kubernetes_validate
@@ -29,7 +30,7 @@ RULE = dict.fromkeys(["alert", "record", "expr", "for", "keep_firing_for", "labe
 OPERATOR = {
     "Certificate": dict.fromkeys(["secretName", "issuerRef", "privateKey", "usages", "dnsNames", "ipAddresses"]),
     "ServiceMonitor": SELECTOR | {"endpoints": ENDPOINT},
-    "PodMonitor": SELECTOR | {"podMetricsEndpoints": ENDPOINT},
+    "PodMonitor": SELECTOR | {"podMetricsEndpoints": ENDPOINT, "podTargetLabels": None},
     "GrafanaDashboard": {"instanceSelector": {"matchLabels": None}, "allowCrossNamespaceImport": None, "folder": None, "json": None},
     "PrometheusRule": {"groups": {"name": None, "interval": None, "rules": RULE}},
 }
@@ -135,6 +136,19 @@ def startup_budget(where, probe):
         wrong(f"{where}: a start that takes more than {budget} s is killed")
 
 
+def mounted(where: object, workload: dict[str, Any]) -> None:
+    """Each mount needs a volume, and each file of a Secret that a variable names needs a mount."""
+    pod = workload["spec"]["template"]["spec"]
+    claims = [claim["metadata"] for claim in workload["spec"].get("volumeClaimTemplates", [])]
+    volumes = [volume["name"] for volume in pod["volumes"] + claims]
+    mounts = pod["containers"][0]["volumeMounts"]
+    for mount in (mount for mount in mounts if volumes.count(mount["name"]) != 1):
+        wrong(f"{where}: the mount {mount['name']} needs exactly one volume")
+    for path in (variable.get("value") or "" for variable in pod["containers"][0]["env"]):
+        if path.startswith("/run/oncelog/") and not any(f"{path}/".startswith(f"{m['mountPath']}/") for m in mounts):
+            wrong(f"{where}: {path} is not mounted")
+
+
 def together(where, objects):
     """Checks the references between objects and returns the broker's environment."""
     documents = flat(objects)
@@ -149,6 +163,7 @@ def together(where, objects):
     for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
         if pod["containers"][0][probe]["httpGet"]["port"] not in ports:
             wrong(f"{where}: {probe} asks a port that is not there")
+    mounted(where, workload)
     startup_budget(where, pod["containers"][0]["startupProbe"])
     services = [d for d in documents if d["kind"] == "Service"]
     for service in services:
@@ -183,6 +198,8 @@ def taken(where, env, binary):
             path = pathlib.Path(secrets, name)
             path.parent.mkdir()
             path.write_text("a-secret-that-is-long-enough-for-both")
+        pathlib.Path(secrets, "database").mkdir()
+        pathlib.Path(secrets, "database/url").write_text("postgres://oncelog@127.0.0.1/oncelog")
         given = {name: value.replace("/run/oncelog", secrets) for name, value in given.items()}
         said = subprocess.run([binary, "config"], env=given, capture_output=True, text=True, timeout=30, cwd=secrets)
     if said.returncode:
@@ -244,6 +261,14 @@ CLIENT_CA = {"tls": TLS["tls"] | {"clientCaSecret": "ca"}}
 ISSUER = {"certManager": {"issuerRef": {"name": "ca"}}}
 MUTUAL = {"listeners": {"internal": {"clientAuth": "required"}}}
 NODE_PORT = {"listeners": {"external": {"enabled": True, "service": {"type": "NodePort", "nodePort": 30094}}}}
+KEYS = {"url": "s3://oncelog/orders", "existingSecret": "keys"}
+WEB_IDENTITY = {"url": KEYS["url"], "credentials": "web-identity"}
+
+
+def clustered(**more: object) -> dict[str, object]:
+    return {"cluster": {"enabled": True, "database": {"existingSecret": "db"}, "bucket": KEYS} | more}
+
+
 REFUSED = [
     ({"replicaCount": 3}, "replicaCount"),
     ({"replicas": 2}, "replicas"),
@@ -274,6 +299,24 @@ REFUSED = [
     ({"security": USERS}, "test.user"),
     ({"security": {"acl": {"rules": ["deny * All cluster"]}}}, "security.acl.enabled"),
     ({"config": {"users": "admin:secret"}}, "users"),
+    (clustered(enabled=False), "set cluster.enabled"),
+    (clustered(database={}), "needs cluster.database.existingSecret"),
+    (clustered(database={"url": "postgres://oncelog:secret@db"}), "url"),
+    (clustered(bucket={}), "needs cluster.bucket.url"),
+    (clustered(bucket=KEYS | {"url": "oncelog/orders"}), "url"),
+    (clustered(bucket={"url": KEYS["url"]}), "the bucket needs keys"),
+    (clustered(bucket={"url": "file:///var/lib/oncelog/bucket"}), "would be deleted with the Pod"),
+    (clustered(bucket=KEYS | WEB_IDENTITY), "would not be used"),
+    (clustered(bucket=KEYS | {"roleArn": "arn"}), "roleArn needs"),
+    (clustered(bucket=WEB_IDENTITY), "needs a role"),
+    (clustered(cacheSize="4G"), "cacheSize"),
+    (clustered(cacheSize="16Mi"), "at least 32Mi"),
+    (clustered(cacheSize="1Gi") | {"config": {"cluster": {"journal_bytes": 1 << 30}}}, "must be larger"),
+    (clustered() | {"config": {"cluster": {"cache_bytes": 1 << 30}}}, "cache_bytes"),
+    (clustered() | {"config": {"durability": "relaxed"}}, "relaxed is not available"),
+    (clustered() | {"persistence": {"existingClaim": "old"}}, "remove persistence.existingClaim"),
+    (clustered() | {"networkPolicy": {"enabled": True}}, "cluster.egress"),
+    (clustered() | {"replicas": 2}, "replicas"),
 ]
 
 
@@ -381,13 +424,49 @@ def security_case(chart: helm.Chart, given: dict[str, object], protocol: str | N
     return objects, notes
 
 
+ROLE = {"serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}}
+SHARED = {
+    "extraVolumes": [{"name": "shared", "persistentVolumeClaim": {"claimName": "shared"}}],
+    "extraVolumeMounts": [{"name": "shared", "mountPath": "/shared"}],
+}
+KEY_NAMES = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}
+# Values, the cache and its volume in MiB, the AWS_ variables, and words of the notes.
+CLUSTERS = [
+    (clustered(), 4096, 9216, KEY_NAMES, "cluster doctor"),
+    (clustered(cacheSize="512Mi") | {"persistence": {"enabled": False}}, 512, 2048, KEY_NAMES, "only a cache"),
+    (clustered(cacheSize="2048Gi") | {"security": TLS}, 2 << 20, (4 << 20) + 1024, KEY_NAMES, "security.protocol=SSL"),
+    (clustered(database={"existingSecret": "db", "replication": "none"}), 4096, 9216, KEY_NAMES, "WARNING"),
+    (clustered(bucket=WEB_IDENTITY | {"roleArn": "arn"}), 4096, 9216, {"AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"}, "s3://"),
+    (clustered(bucket=WEB_IDENTITY) | ROLE, 4096, 9216, set(), "s3://"),
+    (clustered(bucket={"url": "file:///shared/orders"}) | SHARED, 4096, 9216, set(), "file:///shared/orders"),
+]
+
+
+def cluster_case(chart: helm.Chart, given: dict[str, object], cache: int, volume: int, aws: set[str], words: str) -> object:
+    objects, notes = render(chart, given)
+    env, workload = together(given, objects), objects["statefulset.yaml"][0]["spec"]
+    taken(given, env, os.environ["BROKER_BIN"])
+    pod = workload["template"]["spec"]
+    if "volumeClaimTemplates" in workload or {"name": "data", "emptyDir": {"sizeLimit": f"{volume}Mi"}} not in pod["volumes"]:
+        wrong(f"{given}: the data directory must be an emptyDir of {volume}Mi")
+    if env["ONCELOG_CLUSTER__CACHE_BYTES"] != str(cache << 20):
+        wrong(f"{given}: the cache must have {cache} MiB")
+    if {name for name in env if name.startswith("AWS_")} != aws:
+        wrong(f"{given}: the variables for the bucket must be {aws}")
+    if {pod["containers"][0][probe]["httpGet"]["path"] for probe in ("startupProbe", "livenessProbe")} != {"/livez"}:
+        wrong(f"{given}: a broker that waits for its database would be killed")
+    if words not in notes or "claim" in notes or "deleted with the Pod" in notes:
+        wrong(f"the notes of {given} must say {words}, and nothing about a single node's volume")
+    return objects, notes
+
+
 def reuse_values(chart):
-    """Console and security, also as `helm upgrade --reuse-values` renders them for a release whose chart had neither."""
+    """Console, security and cluster mode, also as `helm upgrade --reuse-values` renders them for a chart without them."""
     with tempfile.TemporaryDirectory() as temporary:
         copy = pathlib.Path(temporary) / "oncelog"
         shutil.copytree(CHART, copy)
         older = values(copy / "values.yaml")
-        del older["console"], older["networkPolicy"]["console"]
+        del older["console"], older["networkPolicy"]["console"], older["cluster"]
         del older["security"], older["test"]["user"], older["test"]["clientCertSecret"]
         for listener in older["listeners"].values():
             del listener["protocol"], listener["clientAuth"]
@@ -399,6 +478,10 @@ def reuse_values(chart):
             for case in SECURED:
                 if security_case(chart, *case) != security_case(reused, *case):
                     wrong(f"{case[0]} gives something else with --reuse-values")
+            for case in CLUSTERS:
+                if cluster_case(chart, *case) != cluster_case(reused, *case):
+                    wrong(f"{case[0]} gives something else with --reuse-values")
+    shown("clusters, also with reused values", len(CLUSTERS))
     shown("kinds of security, also with reused values", len(SECURED))
     shown("consoles, also with reused values", len(CONSOLES))
 

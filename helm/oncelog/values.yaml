@@ -22,13 +22,14 @@ fullnameOverride: ""
 # The cluster's DNS domain, used in the advertised address.
 clusterDomain: cluster.local
 
-# 1, or 0 to stop the broker. oncelog is a single node without replication.
+# 1, or 0 to stop the broker. One broker serves all clients, also in cluster mode.
 replicas: 1
 
 ## Broker configuration ----------------------------------------------------------------------------------------------
 
 # Broker settings, named as in oncelog.toml. `oncelog config` lists them all. They become environment variables, so a
-# change restarts the Pod. The data directory, listeners, admin port and console have their own values below.
+# change restarts the Pod. The data directory, listeners, admin port, console, database and bucket have their own
+# values below.
 #
 # config:
 #   durability: strict
@@ -154,6 +155,7 @@ security:
 
 ## Storage -----------------------------------------------------------------------------------------------------------
 
+# A single node's volume. It is not used with cluster.enabled.
 persistence:
   # If false, the data is deleted with the Pod.
   enabled: true
@@ -169,6 +171,46 @@ persistence:
   whenDeleted: Retain
   whenScaled: Retain
 
+# Cluster mode keeps the data in your PostgreSQL and your S3 bucket, and the Pod has no volume claim. The chart installs
+# neither. Their Secrets are read at startup. The lease, the history and the journal's size go in config.cluster.
+cluster:
+  enabled: false
+  database:
+    # The Secret and key that hold the URL, such as postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full.
+    existingSecret: ""
+    key: url
+    # The Secret and key that hold the CA of the database's certificate, unless that is a public one.
+    caSecret: ""
+    caKey: ca.crt
+    # standby: the broker warns while the database has no synchronous standby.
+    # storage: the database's storage is replicated. none: for trials.
+    replication: standby
+  bucket:
+    # s3://NAME/PREFIX, or file:///FOLDER on a volume in extraVolumeMounts. Each cluster needs its own prefix.
+    url: ""
+    # The address of an S3 service other than Amazon's, and the region, by default us-east-1.
+    endpoint: ""
+    region: ""
+    # keys:         from existingSecret.
+    # web-identity: the service account's token is exchanged for the keys of a role.
+    # instance:     from the node's metadata service, or from the agent of EKS Pod Identity.
+    credentials: keys
+    # A Secret, and its keys that hold the access key's id and secret.
+    existingSecret: ""
+    accessKeyIdKey: AWS_ACCESS_KEY_ID
+    secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+    # The role for web-identity, for which the chart mounts a token with this audience. On EKS, the annotation
+    # eks.amazonaws.com/role-arn on the service account works instead.
+    roleArn: ""
+    audience: sts.amazonaws.com
+    # The Secret and key that hold the CA of the endpoint's certificate, unless that is a public one.
+    caSecret: ""
+    caKey: ca.crt
+  # The cache's size, in Mi or Gi. The node must have that much free. The emptyDir's limit is twice this plus 1Gi.
+  cacheSize: 4Gi
+  # With networkPolicy.enabled: egress rules for the database, the bucket and the service that hands out its keys.
+  egress: []
+
 ## Pod ---------------------------------------------------------------------------------------------------------------
 
 # The broker stays within a memory limit of 64Mi or more. Memory that it does not use is page cache, which serves
@@ -182,7 +224,7 @@ resources:
 
 # No port is open during recovery, so the startup probe allows 600 seconds. The startup and liveness probes only check
 # that the broker responds. A broker with a damaged partition is not ready, but it still serves the other partitions and
-# must not be restarted.
+# must not be restarted. In cluster mode the broker also responds while it waits for its database or its bucket.
 probes:
   startup: {periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 600}
   readiness: {periodSeconds: 2, timeoutSeconds: 3, failureThreshold: 2}

@@ -62,6 +62,12 @@
   value: 0.0.0.0:{{ .Values.admin.port }}
 {{ include "oncelog.consoleEnv" . }}
 {{- include "oncelog.settings" (dict "prefix" "ONCELOG_" "tree" (include "oncelog.securitySettings" . | fromYaml)) }}
+{{- with include "oncelog.cluster" . | fromYaml }}
+{{- include "oncelog.settings" (dict "prefix" "ONCELOG_CLUSTER__" "tree" .settings) }}
+{{- with .env }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
 {{- include "oncelog.settings" (dict "prefix" "ONCELOG_" "tree" .Values.config) }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -75,7 +81,8 @@ httpGet: {path: {{ .path }}, port: admin{{ if eq .scheme "https" }}, scheme: HTT
 
 {{- define "oncelog.podSpec" -}}
 {{- $scheme := (include "oncelog.security" . | fromYaml).adminScheme -}}
-{{- $secrets := include "oncelog.secrets" . | fromYaml -}}
+{{- $cluster := include "oncelog.cluster" . | fromYaml -}}
+{{- $secrets := merge (include "oncelog.secrets" . | fromYaml) ($cluster.secrets | default dict) -}}
 serviceAccountName: {{ include "oncelog.serviceAccount" . }}
 automountServiceAccountToken: false
 # The broker would mistake Kubernetes' Service variables for settings.
@@ -151,6 +158,9 @@ containers:
       {{- range $name, $_ := $secrets }}
       - {name: oncelog-{{ $name }}, mountPath: /run/oncelog/{{ $name }}, readOnly: true}
       {{- end }}
+      {{- if $cluster.tokenAudience }}
+      - {name: oncelog-web-identity, mountPath: /run/oncelog/web-identity, readOnly: true}
+      {{- end }}
       {{- with .Values.extraVolumeMounts }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -160,7 +170,10 @@ containers:
 volumes:
   - name: tmp
     emptyDir: {sizeLimit: 64Mi}
-  {{- if not .Values.persistence.enabled }}
+  {{- if $cluster }}
+  - name: data
+    emptyDir: {sizeLimit: {{ $cluster.volumeSize }}}
+  {{- else if not .Values.persistence.enabled }}
   - name: data
     emptyDir: {}
   {{- else if .Values.persistence.existingClaim }}
@@ -170,6 +183,12 @@ volumes:
   {{- range $name, $secret := $secrets }}
   - name: oncelog-{{ $name }}
     secret: {{ toJson $secret }}
+  {{- end }}
+  {{- with $cluster.tokenAudience }}
+  - name: oncelog-web-identity
+    projected:
+      sources:
+        - serviceAccountToken: {audience: {{ quote . }}, expirationSeconds: 3600, path: token}
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}

@@ -55,6 +55,9 @@ spec:
     - ports:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
+    {{- with (include "oncelog.cluster" $ | fromYaml).egress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     {{- with .egress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

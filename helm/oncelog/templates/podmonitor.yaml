@@ -17,6 +17,10 @@ metadata:
 spec:
   # The job is "oncelog" in alerts and dashboards, whatever the release is called.
   jobLabel: app.kubernetes.io/name
+  {{- if include "oncelog.cluster" $ | fromYaml }}
+  # The alerts tell two clusters in one namespace apart by this label.
+  podTargetLabels: [app.kubernetes.io/instance]
+  {{- end }}
   namespaceSelector:
     matchNames: [{{ $.Release.Namespace }}]
   selector:

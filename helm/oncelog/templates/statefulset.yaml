@@ -35,7 +35,7 @@ spec:
       {{- else }}
       {{- $spec | nindent 6 }}
       {{- end }}
-  {{- if and .Values.persistence.enabled (not .Values.persistence.existingClaim) }}
+  {{- if and .Values.persistence.enabled (not .Values.persistence.existingClaim) (not (include "oncelog.cluster" . | fromYaml)) }}
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: {{ .Values.persistence.whenDeleted }}
     whenScaled: {{ .Values.persistence.whenScaled }}
