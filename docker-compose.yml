@@ -4,6 +4,7 @@
 #                                                 Grafana at http://localhost:3000
 #   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
 #   docker compose --profile secure up --wait     and a second broker at localhost:9093, with TLS, users and ACLs
+#   docker compose --profile cluster up --wait    and a broker in cluster mode at localhost:9094, on PostgreSQL and S3
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
 #                                                 and traces, at http://localhost:16686
 #
@@ -56,6 +57,8 @@ services:
       - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro
       - prometheus:/prometheus
+    # Prometheus looks up the service `cluster`. Without that profile, it must not find a machine of your domain instead.
+    dns_search: .
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9090/-/ready"]
       interval: 2s
@@ -142,6 +145,96 @@ services:
     stop_grace_period: 30s
     restart: unless-stopped
 
+  # A broker in cluster mode. It has no volume of its own: its records are in the next two services. This is a trial, because
+  # both have one copy of their data, on this machine. The default password and keys are public.
+  cluster:
+    profiles: [cluster]
+    image: ${ONCELOG_IMAGE:-oncelog:dev-cluster}
+    build: *build
+    hostname: cluster
+    environment:
+      ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_CLUSTER_PORT:-9094}
+      ONCELOG_LISTENERS__INTERNAL__ADVERTISED: cluster:29092
+      ONCELOG_CONSOLE__READ_ONLY: ${ONCELOG_CONSOLE__READ_ONLY-false}
+      ONCELOG_CLUSTER__DATABASE: postgres://oncelog:${CLUSTER_DATABASE_PASSWORD:-database-secret}@postgres/oncelog
+      # The database has no standby. In production, give it a synchronous one and remove this line.
+      ONCELOG_CLUSTER__DATABASE_REPLICATION: none
+      ONCELOG_CLUSTER__BUCKET: s3://oncelog/trial
+      ONCELOG_CLUSTER__BUCKET_ENDPOINT: http://seaweedfs:8333
+      ONCELOG_CLUSTER__CACHE_BYTES: "1073741824"
+      <<: &bucket-keys
+        AWS_ACCESS_KEY_ID: oncelog
+        AWS_SECRET_ACCESS_KEY: ${CLUSTER_BUCKET_SECRET:-bucket-secret}
+    ports:
+      - 127.0.0.1:${ONCELOG_CLUSTER_PORT:-9094}:9092
+      - 127.0.0.1:${ONCELOG_CLUSTER_ADMIN_PORT:-9648}:9644
+      - 127.0.0.1:${ONCELOG_CLUSTER_CONSOLE_PORT:-9649}:9645
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    depends_on:
+      postgres:
+        condition: service_healthy
+      seaweedfs:
+        condition: service_healthy
+    stop_grace_period: 30s
+    restart: unless-stopped
+
+  postgres:
+    profiles: [cluster]
+    image: postgres:17.6-bookworm
+    environment:
+      POSTGRES_USER: oncelog
+      POSTGRES_PASSWORD: ${CLUSTER_DATABASE_PASSWORD:-database-secret}
+      POSTGRES_DB: oncelog
+    volumes:
+      - postgres:/var/lib/postgresql/data
+    healthcheck:
+      # Over TCP, because the server that creates the database on the first startup listens only on its Unix socket.
+      test: [CMD, pg_isready, --host=127.0.0.1, --username=oncelog]
+      interval: 2s
+      timeout: 3s
+      retries: 60
+    restart: unless-stopped
+
+  seaweedfs:
+    profiles: [cluster]
+    image: chrislusf/seaweedfs:4.18
+    # The image's script would add flags of its own.
+    entrypoint: [weed]
+    command:
+      - -logtostderr
+      - server
+      - -dir=/data
+      - -master.telemetry=false
+      - -master.peers=none
+      - -master.volumeSizeLimitMB=256
+      - -volume.max=200
+      - -volume.minFreeSpace=1GiB
+      - -volume.preStopSeconds=0
+      - -filer
+      - -s3
+      - -s3.port.iceberg=0
+      # Only S3 asks for keys, so the other parts stay on the container's loopback.
+      - -ip=127.0.0.1
+      - -ip.bind=127.0.0.1
+      - -s3.ip.bind=0.0.0.0
+    environment: *bucket-keys
+    volumes:
+      - seaweedfs:/data
+    healthcheck:
+      # This also creates the bucket if it is missing.
+      test:
+        - CMD-SHELL
+        - >-
+          wget -q -O /dev/null http://127.0.0.1:8333/healthz &&
+          { wget -q -O /dev/null http://127.0.0.1:8888/buckets/oncelog/ ||
+          { echo s3.bucket.create -name oncelog | weed shell -master=127.0.0.1:9333; false; }; }
+      interval: 2s
+      timeout: 30s
+      retries: 60
+    restart: unless-stopped
+
   jaeger:
     profiles: [tracing]
     image: jaegertracing/jaeger:2.13.0
@@ -154,4 +247,6 @@ services:
 volumes:
   data:
   secure:
+  postgres:
+  seaweedfs:
   prometheus:
