@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 
 import boards
 import exposition
@@ -18,6 +19,7 @@ import promql
 import style
 import yaml
 from broker import Broker, until
+from database import Database
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = boards.ROOT
@@ -38,9 +40,9 @@ OPEN_FAMILIES = {
 }
 
 
-def scrape(program):
+def scrape(program, more=()):
     """Returns /metrics of an idle broker, and again after a small mixed workload."""
-    settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true"]
+    settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true", *more]
     with tempfile.TemporaryDirectory() as folder, Broker([program], folder, settings=settings) as broker:
         idle = broker.metrics()
         topic, group = load.some_of_everything(broker.address)
@@ -48,6 +50,19 @@ def scrape(program):
         wanted = (f'topic="{topic}"', f'group="{group}"')
         until("topic and group in the metrics", lambda: all(each in broker.metrics() for each in wanted), 10)
         return idle, broker.metrics()
+
+
+def scrape_cluster(program: str) -> tuple[str, str]:
+    """The same in cluster mode."""
+    with tempfile.TemporaryDirectory() as folder, Database(pathlib.Path(folder, "postgres.log")) as database:
+        return scrape(program, [*database.settings(pathlib.Path(folder, "bucket")), "cluster.cache_bytes=268435456"])
+
+
+def modes_agree(single: set[str], cluster: set[str]) -> Iterator[str]:
+    """Rules tell the modes apart by the cluster's metrics, and all other rules must work in both."""
+    own = {name for name in cluster if name.startswith("oncelog_cluster_")}
+    yield from (f"a single node exports {name}" for name in sorted(single & own))
+    yield from (f"only one mode exports {name}" for name in sorted((single ^ cluster) - own))
 
 
 def alerts():
@@ -262,8 +277,9 @@ def main():
     words.add_argument("--write", action="store_true")
     given = words.parse_args()
     exceptions = yaml.safe_load((HERE / "exceptions.yml").read_text())
-    idle, text = scrape(given.broker)
-    families = exposition.read(text)
+    (idle, text), (cluster_idle, cluster_text) = scrape(given.broker), scrape_cluster(given.broker)
+    single, cluster = exposition.read(text), exposition.read(cluster_text)
+    families = cluster | single
     files = [str(path) for path in sorted(boards.FOLDER.glob("*.json"))]
     checks = {
         "dashboards are up to date": runs("dashboards/generate", "--check"),
@@ -272,13 +288,16 @@ def main():
         "PromQL parses": parses(),
         "queried metrics are exported": queried_metrics_exist(families),
         "exported metrics are on a dashboard": is_all_shown(families, exceptions["unshown"] or {}),
-        "metrics exist from startup": exported_from_startup(families, exposition.read(idle), exceptions["later"]),
+        "metrics exist from startup": exported_from_startup(single, exposition.read(idle), exceptions["later"]),
+        "also in cluster mode": exported_from_startup(cluster, exposition.read(cluster_idle), exceptions["later"]),
+        "cluster mode only adds metrics": modes_agree(set(single), set(cluster)),
         "links resolve": links_resolve(),
         "runbooks are complete": runbooks_are_complete(),
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
         "promtool: tests of rules": runs("promtool", "test", "rules", str(RULES.with_suffix(".test.yml"))),
         "promtool: metrics": runs("promtool", "check", "metrics", given=text),
+        "promtool: metrics in cluster mode": runs("promtool", "check", "metrics", given=cluster_text),
         "mypy": runs(sys.executable, "-m", "mypy", "--config-file", "conformance/runbooks/mypy.ini"),
         "ruff": runs(sys.executable, "-m", "ruff", "check", "conformance/runbooks"),
         "yamllint": runs(sys.executable, "-m", "yamllint", "-s", "-c", str(HERE / "yamllint.yml"), "alerts",

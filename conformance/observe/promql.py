@@ -64,7 +64,10 @@ def grouped_by(node):
 def groupings(node):
     """Labels of every `by` in the tree, with the metrics below it."""
     if isinstance(node, p.AggregateExpr):
-        own = [(label, uses(node.expr)) for label in (node.modifier.labels if node.modifier else [])]
+        # Only Prometheus adds the label `pod`, and only in Kubernetes, so it may be dropped but not grouped by.
+        drops = node.modifier and node.modifier.type == p.AggModifierType.Without
+        labels = [label for label in (node.modifier.labels if node.modifier else []) if not (drops and label == "pod")]
+        own = [(label, uses(node.expr)) for label in labels]
         return own + groupings(node.expr)
     if isinstance(node, p.Call):
         return [each for arg in node.args for each in groupings(arg)]

@@ -20,6 +20,7 @@ import boards
 import scale
 import yaml
 from broker import Broker, Prometheus, until
+from database import Database
 from launch import Process
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -106,13 +107,21 @@ def refused_annotations(prometheus):
 def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
-    with Broker([given.broker], folder / "broker") as broker:
-        targets = [broker.admin_address]
+    often = "cluster.checkpoint_interval_ms=5000"
+    with (
+        Broker([given.broker], folder / "broker") as broker,
+        Database(folder / "postgres.log") as database,
+        Broker([given.broker], folder / "leader", [*database.settings(folder / "bucket"), often]) as leader,
+    ):
+        targets = [broker.admin_address, leader.admin_address]
         with Prometheus(folder / "prometheus", targets) as prometheus:
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)
-            load = [given.broker, "demo", "--bootstrap", broker.address, "--seconds", str(SHOWN_S + MOVED_S)]
+            load = [given.broker, "demo", "--seconds", str(SHOWN_S + MOVED_S), "--bootstrap"]
             began = time.monotonic()
-            with Process(load, folder / "demo.log") as demo:
+            with (
+                Process([*load, broker.address], folder / "demo.log") as demo,
+                Process([*load, leader.address], folder / "leader-demo.log"),
+            ):
                 left = ["asked nothing yet"]
                 while left and time.monotonic() - began < MOVED_S:
                     if demo.child.poll() is not None:

@@ -13,6 +13,7 @@ import time
 
 import yaml
 
+import cluster
 import consumers
 import disks
 import page
@@ -24,7 +25,7 @@ from stage import Run, Stage
 from volume import Unsupported
 
 RULES = page.ROOT / "alerts" / "oncelog.rules.yml"
-SCENES = {**consumers.SCENES, **transactions.SCENES, **disks.SCENES, **processes.SCENES}
+SCENES = {**consumers.SCENES, **transactions.SCENES, **disks.SCENES, **processes.SCENES, **cluster.SCENES}
 # The alerts for `--short`. They need no root and few resources, and fire and clear within two minutes.
 SHORT = (
     "OncelogTransactionOpenTooLong",
@@ -37,6 +38,8 @@ SHORT = (
     "OncelogDown",
     "OncelogPartitionOffline",
     "OncelogOpenFilesHigh",
+    "OncelogClusterNoLeader",
+    "OncelogClusterObjectLost",
 )
 SHORT_FACTOR = 30
 # The delay between the starts of two scenarios.

@@ -36,16 +36,16 @@ class Run:
     waits_s: dict[str, float]
     """The `for` of each alert."""
     lock: threading.Lock = dataclasses.field(default_factory=threading.Lock)
-    targets: list[str] = dataclasses.field(default_factory=list)
+    targets: list[dict[str, object]] = dataclasses.field(default_factory=list)
     fire: list[dict[str, Any]] = dataclasses.field(default_factory=list)
     """The firing and pending alerts from the last poll."""
     asked: float = 0.0
 
-    def scrape(self, instance: str) -> None:
+    def scrape(self, instance: str, job: str) -> None:
         with self.lock:
-            self.targets.append(instance)
+            self.targets.append({"targets": [instance], "labels": {"job": job}})
             new = self.folder / "targets.new"
-            new.write_text(json.dumps([{"targets": self.targets}]))
+            new.write_text(json.dumps(self.targets))
             new.rename(self.folder / "targets.json")
 
     def alerts(self) -> list[dict[str, Any]]:
@@ -86,6 +86,8 @@ class Stage(contextlib.ExitStack):
         self.alert, self.run, self.folder = alert, run, run.folder / alert
         self.folder.mkdir()
         self.service: Service | None = None
+        # The rules would take all brokers of one job for one cluster.
+        self.job = alert if alert.startswith("OncelogCluster") else "oncelog"
         self.made = self.began = time.monotonic()
         self.timeout_s = self.faster(LONGEST_S) + 60
         self.fired_s = self.cleared_s = 0.0
@@ -95,7 +97,7 @@ class Stage(contextlib.ExitStack):
         how.setdefault("program", self.run.program)
         service = Service(folder=self.folder, settings=settings, **how)
         self.service = self.enter_context(service)
-        self.run.scrape(service.admin_address)
+        self.run.scrape(service.admin_address, self.job)
         self.begins()
         return service
 
@@ -129,9 +131,13 @@ class Stage(contextlib.ExitStack):
             str(each["state"])
             for each in self.run.alerts()
             if each["labels"]["alertname"] == self.alert
-            and each["labels"].get("instance") == self.service.admin_address
+            and self.is_own(each["labels"], self.service)
         ]
         return min(own, default="")
+
+    def is_own(self, labels: Mapping[str, str], service: Service) -> bool:
+        """An alert about a whole cluster names no instance."""
+        return labels.get("instance") == service.admin_address or labels.get("job") == self.alert
 
     def becomes(self, what: str, state: Callable[[str], bool]) -> float:
         """Waits for the alert state and returns the elapsed time."""

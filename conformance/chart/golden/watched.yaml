@@ -182,6 +182,7 @@ spec:
   - oncelog.transactions
   - oncelog.consumers
   - oncelog.broker
+  - oncelog.cluster
   - name: own
     rules:
     - alert: TransactionOpenForAMinute

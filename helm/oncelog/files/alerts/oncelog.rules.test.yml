@@ -8,6 +8,7 @@ group_eval_order:
   - oncelog.transactions
   - oncelog.consumers
   - oncelog.broker
+  - oncelog.cluster
 
 tests:
   - name: "OncelogTransactionOpenTooLong: instance a: open for 13 of 15 minutes; b: for 5 of them"
@@ -1385,3 +1386,375 @@ tests:
                 connections and cannot open log segments.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
+
+  - name: "OncelogClusterNoLeader: a: its cluster has lost its leader; b follows c in another namespace, and then takes over"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",namespace="shop"}'
+        values: '1 1 0x8'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",namespace="bank",pod="b"}'
+        values: '0x4 1x5'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",namespace="bank",pod="c"}'
+        values: '1x3 0x6'
+    alert_rule_test:
+      - alertname: OncelogClusterNoLeader
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: OncelogClusterNoLeader
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+              namespace: shop
+            exp_annotations:
+              summary: Cluster has no leader
+              description: >-
+                a does not lead, and no other broker of its cluster does, so no client is served. Most likely
+                the database or the bucket cannot be used. /readyz says why.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterNoLeader.md
+
+  - name: "OncelogNotReady: in cluster mode, a leads and is not ready; b follows"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_ready{job="oncelog",instance="a"}'
+        values: '0x5'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1x5'
+      - series: 'oncelog_ready{job="oncelog",instance="b"}'
+        values: '0x5'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b"}'
+        values: '0x5'
+    alert_rule_test:
+      - alertname: OncelogNotReady
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: Broker is running but not ready
+              description: >-
+                a answers Prometheus, but cannot serve all clients. /readyz on the same port says why.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogNotReady.md
+
+  - name: "OncelogDiskFullSoon: no forecast in cluster mode, where a rising load takes half of the journal"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_disk_free_bytes{job="oncelog",instance="a"}'
+        values: '4000x40 1500x40'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="a"}'
+        values: '4000x81'
+      - series: 'oncelog_disk_low_free_bytes{job="oncelog",instance="a"}'
+        values: '200x81'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1x81'
+    alert_rule_test:
+      - alertname: OncelogDiskFullSoon
+        eval_time: 55m
+        exp_alerts: []
+
+  - name: "OncelogClusterHalted: a is halted; b only during a short restore"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_halted{job="oncelog",instance="a"}'
+        values: '0 1x5'
+      - series: 'oncelog_cluster_halted{job="oncelog",instance="b"}'
+        values: '0 0 0 1 0 0'
+    alert_rule_test:
+      - alertname: OncelogClusterHalted
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: OncelogClusterHalted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: Cluster is halted and needs a restore
+              description: >-
+                a: the database has lost confirmed data, or a restore was not finished. No client is served
+                until "oncelog cluster restore" has run.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterHalted.md
+
+  - name: "OncelogClusterObjectLost: a: found before the first scrape, and until it restarts; b: none"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_lost_pieces_total{job="oncelog",instance="a"}'
+        values: '1x90 0x5'
+      - series: 'oncelog_cluster_lost_pieces_total{job="oncelog",instance="b"}'
+        values: '0x95'
+    alert_rule_test:
+      - alertname: OncelogClusterObjectLost
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: An object in the bucket is missing or wrong
+              description: >-
+                a needed records from the bucket, and found their object missing or changed. Consumers cannot
+                read past them.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterObjectLost.md
+      - alertname: OncelogClusterObjectLost
+        eval_time: 92m
+        exp_alerts: []
+
+  - name: "OncelogClusterGroupsResent: a: once, which shows for an hour; b: never"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_resent_groups_total{job="oncelog",instance="a"}'
+        values: '0x4 3x70'
+      - series: 'oncelog_cluster_resent_groups_total{job="oncelog",instance="b"}'
+        values: '0x75'
+    alert_rule_test:
+      - alertname: OncelogClusterGroupsResent
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogClusterGroupsResent
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: The database lost commits, and the broker repaired them
+              description: >-
+                a: within the last hour the database lost commits that it had confirmed. The broker still had
+                them and wrote them again. The next such fail-over may lose acknowledged records.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterGroupsResent.md
+      - alertname: OncelogClusterGroupsResent
+        eval_time: 70m
+        exp_alerts: []
+
+  - name: "OncelogClusterLeaderChanges: a and b take turns; c is upgraded once; d restarts often, as a single node"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="a"}'
+        values: '10 10 0 0 240 240 0 0 480x40'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1 1 0 0 1 1 0 0 1x40'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="b"}'
+        values: '0 0 120 120 0 0 360 360 0x40'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b"}'
+        values: '0 0 1 1 0 0 1 1 0x40'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="c",namespace="bank"}'
+        values: '10x3 0 300x43'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",namespace="bank"}'
+        values: '1x3 0 1x43'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="d",namespace="shop"}'
+        values: '10+60x48'
+    alert_rule_test:
+      - alertname: OncelogClusterLeaderChanges
+        eval_time: 7m
+        exp_alerts: []
+      - alertname: OncelogClusterLeaderChanges
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+            exp_annotations:
+              summary: The cluster's leader changes often
+              description: >-
+                A broker of job oncelog has taken the lead 4 times in half an hour. Each time, clients reconnect
+                and wait for some seconds.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterLeaderChanges.md
+      - alertname: OncelogClusterLeaderChanges
+        eval_time: 40m
+        exp_alerts: []
+
+  - name: "OncelogClusterConfirmsSlow: a: all take between 0.1 and 0.5 s; b: all less"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="0.1"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="0.5"}'
+        values: '0+300x20'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="+Inf"}'
+        values: '0+300x20'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="0.1"}'
+        values: '0+300x20'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="0.5"}'
+        values: '0+300x20'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="+Inf"}'
+        values: '0+300x20'
+    alert_rule_test:
+      - alertname: OncelogClusterConfirmsSlow
+        eval_time: 9m
+        exp_alerts: []
+      - alertname: OncelogClusterConfirmsSlow
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: The database is slow to commit
+              description: >-
+                a: the slowest 1 % of the database's commits take 496ms or longer. Producers with acks=all and
+                every transaction wait for them.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
+
+  - name: "OncelogClusterNoStandby: a has none; b lacks it for three minutes"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="a"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="b"}'
+        values: '0x3 1x2 0x4'
+    alert_rule_test:
+      - alertname: OncelogClusterNoStandby
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogClusterNoStandby
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: The database has no synchronous standby
+              description: >-
+                a: the database confirms commits that only its own machine has. Losing that machine loses the
+                acknowledged records since the last checkpoint.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterNoStandby.md
+
+  - name: "OncelogClusterBucketFailing: a may list but not upload; b fails once while it is idle"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="a",operation="put",result="failed"}'
+        values: '0+60x15'
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="a",operation="put",result="ok"}'
+        values: '5x15'
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="a",operation="list",result="failed"}'
+        values: '0x15'
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="a",operation="list",result="ok"}'
+        values: '0+600x15'
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="b",operation="put",result="failed"}'
+        values: '0 0 1x13'
+      - series: 'oncelog_cluster_bucket_requests_total{job="oncelog",instance="b",operation="put",result="ok"}'
+        values: '5x15'
+    alert_rule_test:
+      - alertname: OncelogClusterBucketFailing
+        eval_time: 6m
+        exp_alerts: []
+      - alertname: OncelogClusterBucketFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+              operation: put
+            exp_annotations:
+              summary: Calls to the bucket fail
+              description: >-
+                a: 100% of the put calls to the bucket fail. The journal grows without checkpoints, and records
+                that are not in the cache cannot be read.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+      - alertname: OncelogClusterBucketFailing
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+              operation: put
+            exp_annotations:
+              summary: Calls to the bucket fail
+              description: >-
+                a: 100% of the put calls to the bucket fail. The journal grows without checkpoints, and records
+                that are not in the cache cannot be read.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+
+  - name: "OncelogClusterJournalFilling: a stays at 80 %; b is trimmed in time; c has not measured its limit yet"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="a"}'
+        values: '800x6'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="a"}'
+        values: '1000x6'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="b"}'
+        values: '300 600 800 780 300 600 300'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="b"}'
+        values: '1000x6'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="c"}'
+        values: '100x6'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="c"}'
+        values: '0x6'
+    alert_rule_test:
+      - alertname: OncelogClusterJournalFilling
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: OncelogClusterJournalFilling
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: The journal is close to its limit
+              description: >-
+                a: the journal in the database takes 80% of cluster.journal_bytes. Shortly before 100 % the
+                broker refuses records.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
+
+  - name: "OncelogClusterCheckpointOld: a takes none any more; b is idle, and takes one each hour; c follows; d has none yet"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="a"}'
+        values: '60x90'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1x90'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="b"}'
+        values: '60x60 3660x29'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b"}'
+        values: '1x90'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="c"}'
+        values: '60x90'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c"}'
+        values: '0x90'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="d"}'
+        values: '0x90'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d"}'
+        values: '1x90'
+    alert_rule_test:
+      - alertname: OncelogClusterCheckpointOld
+        eval_time: 75m
+        exp_alerts: []
+      - alertname: OncelogClusterCheckpointOld
+        eval_time: 81m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: The newest checkpoint is old
+              description: >-
+                a: the newest checkpoint in the bucket is 1h 20m 0s old. Only the database has the records since
+                then.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md

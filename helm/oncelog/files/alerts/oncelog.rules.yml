@@ -22,7 +22,8 @@ groups:
       # if it is not falling, or with less than half an hour of history. The rule compares the minimum of the last 15
       # minutes with that of six earlier hours, so space that retention frees periodically does not count as lost. If
       # records were refused in those hours, it compares with the value 30 minutes ago. The forecast ends when free
-      # space exceeds the maximum of the previous hour.
+      # space exceeds the maximum of the previous hour. Cluster mode has no forecast, because there free space follows
+      # the load of the last few minutes.
       - record: instance:oncelog_disk_low_in_hours:half_hour
         expr: |-
           0.5 * clamp_min(min_over_time(oncelog_disk_free_bytes[15m]) - last_over_time(oncelog_disk_low_free_bytes[15m]), 0)
@@ -40,6 +41,12 @@ groups:
           min_over_time(oncelog_disk_total_bytes[15m]) > 0
           unless
           last_over_time(oncelog_disk_free_bytes[3m]) > max_over_time(oncelog_disk_free_bytes[1h] offset 15m)
+          unless
+          last_over_time(oncelog_cluster_leader[15m])
+      # When the present leader of a cluster began to serve. A broker leads at most once between two startups, so its
+      # counter of claims never shows an increase.
+      - record: cluster:oncelog_start_time_seconds:leader
+        expr: max without (instance, pod) (oncelog_start_time_seconds > 0 and oncelog_cluster_leader == 1)
 
   - name: oncelog.transactions
     rules:
@@ -187,8 +194,9 @@ groups:
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTimeoutAborts.md
 
+      # A follower is never ready, and a cluster without a leader has an alert of its own.
       - alert: OncelogNotReady
-        expr: oncelog_ready == 0
+        expr: oncelog_ready == 0 unless oncelog_cluster_leader == 0
         for: 1m
         labels:
           severity: critical
@@ -391,3 +399,148 @@ groups:
             system allows it. At 100 % it accepts no new connections and cannot open log segments.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
+
+  # These series exist only in cluster mode. Brokers count as one cluster if their labels differ only in instance and pod.
+  - name: oncelog.cluster
+    rules:
+      - alert: OncelogClusterNoLeader
+        expr: oncelog_cluster_leader == 0 unless ignoring (instance, pod) oncelog_cluster_leader == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster has no leader
+          description: >-
+            {{ $labels.instance }} does not lead, and no other broker of its cluster does, so no client is
+            served. Most likely the database or the bucket cannot be used. /readyz says why.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterNoLeader.md
+
+      - alert: OncelogClusterHalted
+        expr: oncelog_cluster_halted == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster is halted and needs a restore
+          description: >-
+            {{ $labels.instance }}: the database has lost confirmed data, or a restore was not finished. No
+            client is served until "oncelog cluster restore" has run.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterHalted.md
+
+      # The loss outlasts the read that found it, so the alert stays until the broker restarts.
+      - alert: OncelogClusterObjectLost
+        expr: oncelog_cluster_lost_pieces_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: An object in the bucket is missing or wrong
+          description: >-
+            {{ $labels.instance }} needed records from the bucket, and found their object missing or changed.
+            Consumers cannot read past them.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterObjectLost.md
+
+      - alert: OncelogClusterGroupsResent
+        expr: increase(oncelog_cluster_resent_groups_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The database lost commits, and the broker repaired them
+          description: >-
+            {{ $labels.instance }}: within the last hour the database lost commits that it had confirmed. The
+            broker still had them and wrote them again. The next such fail-over may lose acknowledged records.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterGroupsResent.md
+
+      - alert: OncelogClusterLeaderChanges
+        expr: changes(cluster:oncelog_start_time_seconds:leader[30m]) > 3
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster's leader changes often
+          description: >-
+            A broker of job {{ $labels.job }} has taken the lead {{ $value }} times in half an hour. Each time,
+            clients reconnect and wait for some seconds.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterLeaderChanges.md
+
+      - alert: OncelogClusterConfirmsSlow
+        expr: |-
+          histogram_quantile(0.99, sum by (job, instance, le) (rate(oncelog_cluster_confirm_duration_seconds_bucket[5m])))
+          > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The database is slow to commit
+          description: >-
+            {{ $labels.instance }}: the slowest 1 % of the database's commits take {{ $value | humanizeDuration
+            }} or longer. Producers with acks=all and every transaction wait for them.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
+
+      - alert: OncelogClusterNoStandby
+        expr: oncelog_cluster_standby_missing == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The database has no synchronous standby
+          description: >-
+            {{ $labels.instance }}: the database confirms commits that only its own machine has. Losing that
+            machine loses the acknowledged records since the last checkpoint.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterNoStandby.md
+
+      # Each operation counts alone, because keys that may not upload can still list.
+      - alert: OncelogClusterBucketFailing
+        expr: |-
+          sum by (job, instance, operation) (rate(oncelog_cluster_bucket_requests_total{result="failed"}[5m]))
+          /
+          sum by (job, instance, operation) (rate(oncelog_cluster_bucket_requests_total[5m]))
+          > 0.25
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: Calls to the bucket fail
+          description: >-
+            {{ $labels.instance }}: {{ $value | humanizePercentage }} of the {{ $labels.operation }} calls to
+            the bucket fail. The journal grows without checkpoints, and records that are not in the cache cannot
+            be read.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+
+      # Checkpoints keep the journal below two thirds of its limit, which is exported as the size of the disk.
+      - alert: OncelogClusterJournalFilling
+        expr: oncelog_cluster_journal_bytes / oncelog_disk_total_bytes > 0.75 and oncelog_disk_total_bytes > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The journal is close to its limit
+          description: >-
+            {{ $labels.instance }}: the journal in the database takes {{ $value | humanizePercentage }} of
+            cluster.journal_bytes. Shortly before 100 % the broker refuses records.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
+
+      # An idle cluster takes a checkpoint only once an hour.
+      - alert: OncelogClusterCheckpointOld
+        expr: |-
+          time() - oncelog_cluster_checkpoint_timestamp_seconds > 4200
+          and oncelog_cluster_checkpoint_timestamp_seconds > 0
+          and oncelog_cluster_leader == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The newest checkpoint is old
+          description: >-
+            {{ $labels.instance }}: the newest checkpoint in the bucket is {{ $value | humanizeDuration }} old.
+            Only the database has the records since then.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md

@@ -2,6 +2,7 @@
 
 from grafana import (
     GREEN,
+    READY,
     RED,
     TOPIC,
     YELLOW,
@@ -41,8 +42,8 @@ UNTIL_REFUSED = (
 HEALTH = [
     stat(
         "Ready",
-        "Whether all selected brokers can serve clients.",
-        "min(oncelog_ready{@})",
+        "Whether all selected brokers can serve clients. Followers of a leader do not count.",
+        READY,
         at=steps((1, GREEN), base=RED),
         mappings=yes_or_no(yes=GREEN, no=RED),
         spark=False,
@@ -278,7 +279,7 @@ STORAGE = [
     series(
         "Disk space",
         "Free and total disk space, and the free space below which the broker refuses records "
-        "(storage.low_free_bytes).",
+        "(storage.low_free_bytes). In cluster mode: the journal's limit, and what is left of the journal or the cache.",
         [
             ("min by (instance) (oncelog_disk_free_bytes{@})", "{{instance}} free"),
             ("max by (instance) (oncelog_disk_total_bytes{@})", "{{instance}} total"),
@@ -290,8 +291,9 @@ STORAGE = [
     series(
         "Time until records are refused",
         "Forecast: when free disk space reaches the level below which the broker refuses records, if it keeps falling "
-        "as in the last half hour. One day means a day or more, or that free space is not falling.",
-        [(f"min by (instance) ({UNTIL_REFUSED})", "{{instance}}")],
+        "as in the last half hour. One day means a day or more, or that free space is not falling. There is no "
+        "forecast in cluster mode.",
+        [(f"min by (instance) (({UNTIL_REFUSED}) unless oncelog_cluster_leader{{@}})", "{{instance}}")],
         unit="s",
         width=6,
         at=steps((3600, YELLOW), (4 * 3600, GREEN), base=RED),
@@ -514,6 +516,125 @@ MACHINE = [
     ),
 ]
 
+CONFIRMS = "oncelog_cluster_confirm_duration_seconds"
+BUCKET_CALLS = "oncelog_cluster_bucket_requests_total"
+
+
+def cluster_rate(name: str, legend: str) -> tuple[str, str]:
+    return f"sum(rate(oncelog_cluster_{name}{{@}}[~]))", legend
+
+
+CLUSTER = [
+    stat(
+        "Leaders",
+        "Brokers that lead and reach the database, which must be one for each cluster, and the announced node ids.",
+        [("sum(oncelog_cluster_leader{@})", "leaders"), ("max(oncelog_cluster_members{@})", "members")],
+        at=steps((1, GREEN), base=RED),
+        spark=False,
+    ),
+    stat(
+        "Halted",
+        "Whether the cluster serves nobody until `oncelog cluster restore` has run.",
+        "max(oncelog_cluster_halted{@})",
+        at=steps((1, RED)),
+        mappings=yes_or_no(yes=RED, no=GREEN),
+        spark=False,
+    ),
+    stat(
+        "Standby missing",
+        "Whether the database lacks the synchronous standby that cluster.database_replication asks for.",
+        "max(oncelog_cluster_standby_missing{@})",
+        at=steps((1, RED)),
+        mappings=yes_or_no(yes=RED, no=GREEN),
+        spark=False,
+    ),
+    stat(
+        "Checkpoint age",
+        "The bucket alone has everything up to then. An idle cluster takes a checkpoint only once an hour.",
+        "max(time() - (oncelog_cluster_checkpoint_timestamp_seconds{@} > 0))",
+        unit="s",
+        at=steps((4200, RED)),
+        spark=False,
+    ),
+    stat(
+        "Follower lag",
+        "Age of the newest commit that a follower has read; 0 without a follower.",
+        "max(oncelog_cluster_follower_lag_seconds{@})",
+        unit="s",
+        spark=False,
+    ),
+    stat(
+        "Lost objects",
+        "Downloads in the range shown that found their object missing or wrong.",
+        "sum(increase(oncelog_cluster_lost_pieces_total{@}[$__range]))",
+        at=steps((1, RED)),
+        spark=False,
+        decimals=0,
+    ),
+    series(
+        "Database commit time",
+        "Time for the database to confirm a group of writes. Every acknowledgment waits for at least one.",
+        [(quantile(0.5, CONFIRMS), "p50"), (quantile(0.99, CONFIRMS), "p99")],
+        unit="s",
+        width=8,
+    ),
+    series(
+        "Database commits",
+        "Groups of writes that the database has confirmed, has not confirmed, or had lost and got again. An idle "
+        "leader sends about five a second.",
+        [
+            cluster_rate("confirm_duration_seconds_count", "confirmed"),
+            cluster_rate("failed_appends_total", "failed"),
+            cluster_rate("resent_groups_total", "resent"),
+        ],
+        unit="ops",
+        width=8,
+    ),
+    series(
+        "Journal and cache",
+        "The journal in the database, the size shortly before which records are refused (cluster.journal_bytes), and "
+        "the cache on the local disk.",
+        [
+            ("max(oncelog_cluster_journal_bytes{@})", "journal"),
+            ("max(oncelog_disk_total_bytes{@} and oncelog_cluster_leader{@})", "journal limit"),
+            ("max(oncelog_cluster_cache_bytes{@})", "cache"),
+        ],
+        unit="bytes",
+        width=8,
+        dashed=["journal limit"],
+    ),
+    series(
+        "Database and bucket traffic",
+        "Bytes sent to the database, and bytes moved to and from the bucket.",
+        [
+            cluster_rate("group_bytes_sum", "to the database"),
+            cluster_rate("uploaded_bytes_total", "to the bucket"),
+            cluster_rate("downloaded_bytes_total", "from the bucket"),
+        ],
+        unit="Bps",
+        width=8,
+    ),
+    series(
+        "Bucket calls",
+        "Calls to the bucket by operation, those that failed, and reads that missed the cache.",
+        [
+            (f"sum by (operation) (rate({BUCKET_CALLS}{{@}}[~]))", "{{operation}}"),
+            (f'sum(rate({BUCKET_CALLS}{{@,result="failed"}}[~]))', "failed"),
+            cluster_rate("cache_misses_total", "cache misses"),
+        ],
+        unit="ops",
+        width=8,
+    ),
+    series(
+        "Bucket size",
+        "The newest checkpoint's files (live), and all objects (stored), which include cluster.history_ms of history. "
+        "The second is measured every ten minutes.",
+        [("max by (state) (oncelog_cluster_bucket_bytes{@})", "{{state}}")],
+        unit="bytes",
+        width=8,
+    ),
+]
+
 DASHBOARD = dashboard(
     "broker",
     "One broker: traffic, requests, disk and process.",
@@ -523,6 +644,7 @@ DASHBOARD = dashboard(
         ("Requests", REQUEST),
         ("Storage", STORAGE),
         ("Process", MACHINE),
+        ("Cluster (empty on a single node)", CLUSTER),
     ],
     more=[TOPIC],
 )

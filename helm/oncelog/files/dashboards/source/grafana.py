@@ -10,6 +10,11 @@ MATCHERS = 'job=~"$job",instance=~"$instance"'
 COLUMNS = 24
 
 GREEN, YELLOW, RED, BLUE, PLAIN = "green", "yellow", "red", "blue", "text"
+# A follower is never ready, which is no problem while its cluster has a leader.
+READY = (
+    "min(oncelog_ready{@} unless "
+    "(oncelog_cluster_leader{@} == 0 and ignoring (instance, pod) oncelog_cluster_leader{@} == 1))"
+)
 
 
 def promql(short):

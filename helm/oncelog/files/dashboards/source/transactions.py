@@ -1,6 +1,20 @@
 """Transactions: their health, what blocks consumers, how they end."""
 
-from grafana import GREEN, RED, TOPIC, YELLOW, dashboard, nan_says, quantile, series, stat, steps, text, yes_or_no
+from grafana import (
+    GREEN,
+    READY,
+    RED,
+    TOPIC,
+    YELLOW,
+    dashboard,
+    nan_says,
+    quantile,
+    series,
+    stat,
+    steps,
+    text,
+    yes_or_no,
+)
 
 ENDED = "oncelog_transactions_completed_total"
 DURATION = "oncelog_transaction_duration_seconds"
@@ -351,7 +365,7 @@ COORDINATOR = [
     stat(
         "Coordinator ready",
         "Whether the transaction coordinator can serve clients.",
-        "min(oncelog_ready{@})",
+        READY,
         at=steps((1, GREEN), base=RED),
         mappings=yes_or_no(yes=GREEN, no=RED),
         spark=False,
