@@ -5,8 +5,6 @@ import os
 import time
 from collections.abc import Iterable
 
-from confluent_kafka import Producer, TopicPartition
-
 import load
 from broker import until
 from database import Database
@@ -39,11 +37,11 @@ class Cluster:
         return next(float(line.split()[1]) for line in lines if line.startswith(f"oncelog_{name} "))
 
     def write(self, records: int) -> None:
-        writer = Producer({"bootstrap.servers": self.service.address, "linger.ms": 0, **load.QUIET})
+        writer = load.producer(self.service.address, "writer", timeout_ms=120_000)
+        writer.begin_transaction()
         for _ in range(records):
             writer.produce(TOPIC, os.urandom(RECORD_BYTES))
-            if writer.flush(30):
-                raise AssertionError("a record was not acknowledged")
+        writer.commit_transaction(120)
 
     def lose_bucket(self) -> None:
         self.bucket.rename(self.away)
@@ -94,20 +92,18 @@ def object_lost(stage: Stage) -> None:
     cluster.service.restart()
     reader = load.consumer(cluster.service.address, "readers")
     stage.callback(reader.close)
-    reader.assign([TopicPartition(TOPIC, 0, 0)])
+    reader.subscribe([TOPIC])
+    sizes: set[int] = set()
+    stage.work(lambda: sizes.update(len(record) for record in reader.consume(1, 0.5)), 0)
     stage.begins()
     stage.fires()
 
     def put_back() -> None:
         cluster.away.rename(lost)
 
-    def reads() -> bool:
-        record = reader.poll(1)
-        return record is not None and len(record) == RECORD_BYTES
-
     stage.follow({"Put the objects back": put_back}, ["The bucket has versions or a replica", "In every case"])
     stage.clears()
-    until("the record is read", reads, 60)
+    until("the record is read", lambda: RECORD_BYTES in sizes, 60)
 
 
 def groups_resent(stage: Stage) -> None:
