@@ -73,6 +73,44 @@ pub enum Bug {
     TrimWithoutPosition,
     /// The database trims a table that holds newer groups than the caller knows.
     TrimOfLiveTable,
+    /// A group that raises the lap is appended again without the trim that a fail-over has lost.
+    LapRaisedWithoutTrim,
+    /// A group that is found in the journal after an error counts as confirmed.
+    FoundGroupConfirmed,
+    /// A group gets more entries when it is appended again.
+    RetriedGroupGrows,
+    /// A marker enters the cluster's journal before its decision.
+    MarkerSentBeforeDecision,
+    /// A resync asks for the last group that was sent, not the last that was confirmed.
+    ResyncFromLastSent,
+    /// A follower applies a group as soon as it has read it.
+    UnconfirmedGroupApplied,
+    /// Group commit releases its waiters without a confirm.
+    ReplyBeforeConfirm,
+    /// A reply that stores nothing, such as that of OffsetFetch, waits for no new group.
+    ReadWithoutNewGroup,
+    /// AddPartitionsToTxn is answered before its row is confirmed, as on a single node.
+    AdditionNotConfirmed,
+    /// EndTxn is answered when its partitions have reported, although a deleted one reports without any group.
+    CompletedBeforeConfirmed,
+    /// The commits of a cluster leave out the rows that a single node's journal omits.
+    AccessRowsLeftOut,
+    /// An upload brings back bytes that were truncated after its cut.
+    TruncatedBytesStored,
+    /// A piece of a bulk file enters the journal although its upload has not succeeded.
+    StoredBeforeUpload,
+    /// Chunks are evicted although the bucket lacks their bytes.
+    UnstoredBytesEvicted,
+    /// A checkpoint lacks the bytes of files that are removed after its cut.
+    CutHoldsNothing,
+    /// A manifest is uploaded before its `Stored` entries are confirmed.
+    ManifestBeforeStored,
+    /// Garbage collection deletes objects that are newer than the oldest checkpoint's floor.
+    CollectedAboveFloor,
+    /// Garbage collection deletes objects that only a root names.
+    RootsCollected,
+    /// A cut's floor passes an object whose upload is under way.
+    NameClosedBeforeStored,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
@@ -116,6 +154,38 @@ pub const OF_GROUPS: [(Bug, &str); 8] = [
     (Bug::RevokedPartitionReassigned, "revoked-partition-reassigned"),
     (Bug::AssignmentNotStored, "assignment-not-stored"),
     (Bug::LastRecordRemoved, "last-record-removed"),
+];
+
+/// The bugs of cluster mode that random changes of files and rows must find.
+pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
+    (Bug::AppendWithoutPredecessor, "append-without-predecessor"),
+    (Bug::TrimWithoutPosition, "trim-without-position"),
+    (Bug::TrimOfLiveTable, "trim-of-live-table"),
+    (Bug::LapRaisedWithoutTrim, "lap-raised-without-trim"),
+    (Bug::FoundGroupConfirmed, "found-group-confirmed"),
+    (Bug::RetriedGroupGrows, "retried-group-grows"),
+    (Bug::ResyncFromLastSent, "resync-from-last-sent"),
+    (Bug::UnconfirmedGroupApplied, "unconfirmed-group-applied"),
+    (Bug::AccessRowsLeftOut, "access-rows-left-out"),
+    (Bug::TruncatedBytesStored, "truncated-bytes-stored"),
+    (Bug::StoredBeforeUpload, "stored-before-upload"),
+    (Bug::UnstoredBytesEvicted, "unstored-bytes-evicted"),
+    (Bug::CutHoldsNothing, "cut-holds-nothing"),
+    (Bug::ManifestBeforeStored, "manifest-before-stored"),
+    (Bug::CollectedAboveFloor, "collected-above-floor"),
+    (Bug::RootsCollected, "roots-collected"),
+    (Bug::NameClosedBeforeStored, "name-closed-before-stored"),
+];
+
+/// The bugs that random seeds in cluster mode must find.
+pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =
+    [(Bug::ReplyBeforeConfirm, "reply-before-confirm"), (Bug::MarkerSentBeforeDecision, "marker-sent-before-decision")];
+
+/// The bugs with which a deposed leader answers.
+pub const OF_CLUSTER_ANSWERS: [(Bug, &str); 3] = [
+    (Bug::ReadWithoutNewGroup, "read-without-new-group"),
+    (Bug::AdditionNotConfirmed, "addition-not-confirmed"),
+    (Bug::CompletedBeforeConfirmed, "completed-before-confirmed"),
 ];
 
 /// Whether the bug is enabled, which it never is outside the simulator.

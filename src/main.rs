@@ -13,7 +13,7 @@ use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedC
 use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Dependencies;
-use oncelog::{auth, client, clock, config, duration, engine, http, server, store, telemetry};
+use oncelog::{auth, client, clock, config, duration, engine, http, postgres, server, store, telemetry};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
@@ -126,7 +126,12 @@ fn run() -> Result<(), Failure> {
         Command::User(args) => print(args.run()),
         Command::Acl(args) => print(args.run()),
         Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
-        Command::Doctor(args) => Ok(doctor::run(&args, &mut io::stdout())?),
+        Command::Doctor(args) => {
+            // A client's machine need not have valid settings.
+            let cluster = load(&flags).ok().map(|loaded| loaded.config.cluster);
+            Ok(doctor::run(&args, cluster.as_ref(), &mut io::stdout())?)
+        }
+        Command::Cluster(args) => Ok(args.run(&load(&flags)?.config, &mut io::stdout())?),
         Command::Demo(args) => Ok(demo::run(&args, &mut io::stdout())?),
         Command::Verify(args) => Ok(verify::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
         Command::Repair(args) => Ok(repair::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),

@@ -139,8 +139,6 @@ const LAYERS: &[Layer] = &[
             "cli",
             "auth",
             "auth/dev_certs",
-            "bucket",
-            "postgres",
             "engine",
             "client",
             "http",
@@ -156,9 +154,15 @@ const LAYERS: &[Layer] = &[
         may_use: &["cli/backup", "cli", "http", "http/admin", "store", "engine", "clock", "config"],
         may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
     },
+    // It opens the database and the bucket as a broker does, with no broker there.
+    Layer {
+        part: "cli/cluster",
+        may_use: &["cli/cluster", "cli/doctor", "cli", "server", "postgres", "store", "clock", "config"],
+        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
+    },
     Layer {
         part: "cli/doctor",
-        may_use: &["cli/doctor", "cli", "client", "bucket", "postgres", "engine", "config"],
+        may_use: &["cli/doctor", "cli/cluster", "cli", "client", "engine", "config"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     // It may use `std::fs` for its own state file.

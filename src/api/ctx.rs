@@ -46,6 +46,13 @@ pub struct Ctx {
     pub advertised: Vec<(ListenerName, String, u16)>,
 }
 
+impl Ctx {
+    /// Holds back an answer that a deposed leader could get wrong; see [`Broker::confirm_lead`].
+    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, Close> {
+        if self.broker.confirm_lead().await { Ok(answer) } else { Err(Close("the broker is stopping".to_owned())) }
+    }
+}
+
 /// One request that is being handled.
 pub struct Call {
     pub api: Api,

@@ -27,6 +27,9 @@ use crate::wire::fetch_response::{Partition, Payload, Writer};
 use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
 
+/// A response that is empty only because its records are not downloaded yet waits this long, so that its client does not spin.
+const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: FetchRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
@@ -56,6 +59,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
         }
     };
+    if found.iter().any(|entry| !matches!(entry.served, FetchData::Records { .. })) {
+        ctx.as_leader(()).await?;
+    }
     let throttle_ms = quota.served(|| found.iter().map(|entry| entry.served.bytes()).sum());
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
     let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
@@ -189,7 +195,10 @@ async fn fetch(
         let states = open::snapshot(&mut targets, isolation);
         let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
         if at_once || enough(ctx, call, &mut targets, &states, limits).await {
-            let served = read(ctx, call, &targets, states, limits).await;
+            let (served, awaits_download) = read(ctx, call, &targets, states, limits).await;
+            if awaits_download && served.iter().all(|served| served.bytes() == 0) {
+                sleep(limits.max_wait.min(DOWNLOAD_PAUSE)).await;
+            }
             let catalog = ctx.broker.catalog();
             requested
                 .iter()

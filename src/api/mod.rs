@@ -83,6 +83,7 @@ use ctx::{Close, HandlerResult};
 use service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use traces::Traces;
 
+use crate::runtime::cluster::Leadership;
 use crate::runtime::rounds::Rounds;
 use crate::wire::Api;
 
@@ -123,6 +124,10 @@ impl Service for Handlers {
 
     fn rounds(&self) -> Option<&Arc<Rounds>> {
         Some(&self.ctx.broker.router().rounds)
+    }
+
+    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+        Some(Box::pin(self.ctx.broker.leadership()?.cut_off()))
     }
 
     fn has_memory_waiters(&self) -> bool {
@@ -171,6 +176,9 @@ async fn handle(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> Handled {
 }
 
 async fn respond(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandlerResult {
+    if let Some(outage) = ctx.broker.leadership().and_then(Leadership::outage) {
+        return Err(Close(outage));
+    }
     if let Some(denied) = rights::denial(ctx, call)? {
         return large_responses::hold(ctx, call, denied, None).await;
     }
@@ -187,8 +195,8 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
     match call.api {
         Api::Produce => produce::handle(ctx, call).await,
         Api::Fetch => fetch::handle(ctx, call).await,
-        Api::ListOffsets => list_offsets::handle(ctx, call).await,
-        Api::OffsetForLeaderEpoch => offset_for_leader_epoch::handle(ctx, call).await,
+        Api::ListOffsets => ctx.as_leader(list_offsets::handle(ctx, call).await?).await,
+        Api::OffsetForLeaderEpoch => ctx.as_leader(offset_for_leader_epoch::handle(ctx, call).await?).await,
         Api::Metadata => metadata::handle(ctx, call).await,
         Api::ApiVersions => api_versions::handle(ctx, call).await,
         Api::CreateTopics => create_topics::handle(ctx, call).await,
@@ -217,7 +225,7 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
         Api::EndTxn => end_txn::handle(ctx, call).await,
         Api::TxnOffsetCommit => txn_offset_commit::handle(ctx, call).await,
         Api::WriteTxnMarkers => write_txn_markers::handle(ctx, call).await,
-        Api::DescribeProducers => describe_producers::handle(ctx, call).await,
+        Api::DescribeProducers => ctx.as_leader(describe_producers::handle(ctx, call).await?).await,
         Api::DescribeTransactions => describe_transactions::handle(ctx, call).await,
         Api::ListTransactions => list_transactions::handle(ctx, call).await,
         Api::SaslHandshake => sasl::handshake(ctx, call),

@@ -72,6 +72,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Ok(validated.into_iter().map(move |validated| store(ctx, call, interest, validated)))
     };
     match ctx.broker.produce_in_order(call.peer.connection, takes_long || adds, prepare).await {
+        Ok(stored) if ctx.broker.leadership().is_some() && stored.iter().any(Result::is_err) => {
+            Box::pin(ctx.as_leader(respond(ctx, call, &request, stored, throttle_ms)?)).await
+        }
         Ok(stored) => respond(ctx, call, &request, stored, throttle_ms),
         Err(given_up) => Ok(given_up),
     }

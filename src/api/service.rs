@@ -161,6 +161,11 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
+    /// In cluster mode, resolves with the reason once the connection's client should look for another broker.
+    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+        None
+    }
+
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {
         false

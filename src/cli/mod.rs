@@ -7,6 +7,7 @@ mod acl;
 pub mod backup;
 mod broker;
 pub mod client_metrics;
+mod cluster;
 mod completions;
 mod consume;
 mod credentials;
@@ -81,6 +82,8 @@ pub enum Command {
     Backup(backup::Backup),
     /// Restore a backup into an empty data directory
     Restore(backup::Restore),
+    /// Show, check and restore a cluster, through its database and its bucket
+    Cluster(cluster::Cluster),
     /// Inject faults into a test broker: timeouts, fencing, lost responses, errors, a reset
     Fault(fault::Fault),
     /// Check that a broker's advertised addresses are reachable; exit 0 if they are

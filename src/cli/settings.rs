@@ -13,11 +13,17 @@ const CONFIG: &str = "config-file";
 const DATA_DIR: &str = "data-dir";
 const SET: &str = "set";
 
-/// Adds the flags to a command and to all its subcommands that read settings.
-pub(super) fn add(command: Command) -> Command {
-    if CLIENT_COMMANDS.contains(&command.get_name()) {
-        return command;
-    }
+/// Adds the flags to the program and to all its subcommands that read settings.
+pub(super) fn add(program: Command) -> Command {
+    let reads_settings = |command: &Command| !CLIENT_COMMANDS.contains(&command.get_name());
+    with_flags(program).mut_subcommands(|command| if reads_settings(&command) { add_below(command) } else { command })
+}
+
+fn add_below(command: Command) -> Command {
+    with_flags(command).mut_subcommands(add_below)
+}
+
+fn with_flags(command: Command) -> Command {
     let flag = |id, name, value, help| {
         let flag = Arg::new(id).long(name).value_name(value).help(help).help_heading("Settings");
         flag.allow_hyphen_values(true)
@@ -29,7 +35,6 @@ pub(super) fn add(command: Command) -> Command {
         .arg(file.value_parser(clap::value_parser!(PathBuf)))
         .arg(dir.action(ArgAction::Append))
         .arg(set.action(ArgAction::Append).value_parser(ValueParser::new(values::setting)))
-        .mut_subcommands(add)
 }
 
 /// Collects the flags in command-line order.

@@ -46,6 +46,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::User(args) => format!("user {:?}", args.subcommand),
         Command::Acl(args) => format!("acl {:?}", args.subcommand),
         Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
+        Command::Cluster(args) => format!("cluster {:?}", args.subcommand),
         Command::Healthcheck(_) => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),
         Command::Completions(args) => format!("completions {}", args.shell),

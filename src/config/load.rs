@@ -5,7 +5,9 @@ use super::settings::SETTINGS;
 use super::sources::{Environment, Origin, collect};
 use super::table::{Setting, find};
 use super::values::Values;
-use super::{Config, ConfigError, EffectiveSetting, LoadedConfig, budgets, console, limits, listeners, security};
+use super::{
+    Config, ConfigError, EffectiveSetting, LoadedConfig, budgets, cluster, console, limits, listeners, security,
+};
 
 /// See [`Config::load`].
 pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
@@ -31,6 +33,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     console::require_chosen_port(&mut config.console.bind, &values);
     listeners::check_distinct(&config)?;
     security::resolve(&mut config, &values, &environment.dir)?;
+    cluster::resolve(&mut config, &values, environment)?;
     notes.extend(security::warnings(&config, &values)?);
     Ok(LoadedConfig { values: effective_values(&values)?, config, notes })
 }

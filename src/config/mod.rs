@@ -31,6 +31,7 @@ mod accepts;
 mod acls;
 mod address;
 mod budgets;
+mod cluster;
 mod console;
 mod declared;
 mod defaults;
@@ -63,6 +64,7 @@ use crate::engine::partition::TxnProtocol;
 
 pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
+pub use cluster::AwsVariables;
 pub use console::ConsoleBind;
 pub use declared::DeclaredTopic;
 pub use flags::Flags;

@@ -9,7 +9,8 @@ use super::accepts::{bytes, count, ms};
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio, Secret, Tls,
+    AwsVariables, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio,
+    Secret, Tls,
 };
 use crate::engine::SortedSet;
 
@@ -135,6 +136,33 @@ settings! {
         scrub_interval_ms: i64 = 604_800_000, ms(0, YEARS),
             "interval between background checks of all segments; 0 for none";
         scrub_bytes_per_second: u64 = 8 << 20, bytes(1 << 16, i64::MAX), "how fast that check may read";
+    }
+
+    /// Cluster mode, which `cluster.database` switches on. See `docs/cluster.md`.
+    [cluster: Cluster] {
+        database, Parsed(Syntax::SecretText("a URL such as postgres://USER:PASSWORD@HOST/DATABASE")),
+            "PostgreSQL URL with one or more hosts; switches cluster mode on";
+        database_file, FILE, "file that contains that URL";
+        database_ca_file: Option<PathBuf>, FILE, "PEM CA certificates for the database; default: the system's CAs";
+        database_replication: DatabaseReplication = "standby", Choice(DatabaseReplication::WORDS),
+            "standby: warn without a synchronous standby; storage: the database's storage is replicated; none: for trials";
+        bucket: Option<String>, Parsed(Syntax::PlainUrl("s3://NAME/PREFIX or file:///FOLDER")), "where checkpoints are stored";
+        bucket_endpoint: Option<String>, Parsed(Syntax::PlainUrl("an http or https URL")), "address of the S3 service; default: Amazon's";
+        bucket_region: Option<String>, Parsed(Syntax::Text("a region's name")), "region of the bucket; default: AWS_REGION, or us-east-1";
+        bucket_credentials: BucketCredentials = "keys", Choice(BucketCredentials::WORDS),
+            "keys and web-identity read the usual AWS_ variables; only instance asks the machine's metadata service";
+        lease_ms: i64 = 2_000, ms(1_000, INT), "silence of the leader after which a follower takes over";
+        checkpoint_interval_ms: i64 = 60_000, ms(100, 3_600_000), "time after which changes are copied to the bucket";
+        history_ms: i64 = 86_400_000, ms(60_000, YEARS), "how long earlier checkpoints and their records stay in the bucket";
+        cache_bytes: Option<u64>, bytes(32 * MIB, 1 << 50), "size of the cache; default: half of the free disk space, up to 10 GiB";
+        journal_bytes: Option<u64>, bytes(16 * MIB, 1 << 40),
+            "size of the journal in the database at which records are rejected; default: half of the cache, up to 4 GiB";
+        [resolved] {
+            is_enabled: bool,
+            /// The URL of the database.
+            database: Option<Secret>,
+            aws: AwsVariables,
+        }
     }
 
     /// The defaults for topics. A topic's own configs override them.
@@ -335,6 +363,22 @@ choices! {
         Restart = "restart",
         /// The process exits, so that a supervisor can restart it.
         Exit = "exit",
+    }
+
+    /// How the database survives the loss of its machine.
+    DatabaseReplication {
+        /// A synchronous standby has every commit.
+        Standby = "standby",
+        /// The storage below PostgreSQL is replicated.
+        Storage = "storage",
+        None = "none",
+    }
+
+    /// Where the keys for the bucket come from.
+    BucketCredentials {
+        Keys = "keys",
+        WebIdentity = "web-identity",
+        Instance = "instance",
     }
 
     /// Which clients are offered the versions of requests that have topic ids.

@@ -12,6 +12,10 @@ pub(super) enum Syntax {
     File,
     /// Any text, with a description of what is expected.
     Text(&'static str),
+    /// The same, but it is never shown.
+    SecretText(&'static str),
+    /// A URL that is shown, and therefore must hold no password.
+    PlainUrl(&'static str),
     Token,
     Protocol,
     Mechanisms,
@@ -28,7 +32,9 @@ impl Syntax {
     pub(super) fn show(self, value: &Value) -> Result<String, String> {
         Ok(match self {
             Self::File if text(value)?.contains("-----BEGIN") => return Err("it is PEM text".to_owned()),
-            Self::File | Self::Text(_) => text(value)?.to_owned(),
+            Self::PlainUrl(_) if text(value)?.contains(['@', '?']) => return Err("it has a user or a query".to_owned()),
+            Self::File | Self::Text(_) | Self::PlainUrl(_) => text(value)?.to_owned(),
+            Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
             Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),
             Self::Token => return Err("it cannot be sent in an HTTP header".to_owned()),
             Self::Protocol => {
@@ -52,7 +58,7 @@ impl Syntax {
     pub(super) const fn expected(self) -> &'static str {
         match self {
             Self::File => "a path",
-            Self::Text(wanted) => wanted,
+            Self::Text(wanted) | Self::SecretText(wanted) | Self::PlainUrl(wanted) => wanted,
             Self::Token => "a long random text of printable ASCII without blanks",
             Self::Protocol => "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
             Self::Mechanisms => "any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER, with commas between them",

@@ -41,7 +41,8 @@ fn an_empty_configuration_gives_the_builtin_defaults() {
     assert_eq!(loaded.config.data_dir, PathBuf::from("./data"));
     assert_eq!(loaded.config.admin.bind.to_string(), "127.0.0.1:9644");
     let number = |shown: &EffectiveSetting| matches!(table::find(&shown.key).unwrap().accepts, Accepts::Number { .. });
-    for shown in loaded.values.iter().filter(|shown| number(shown)) {
+    let is_chosen_at_startup = |key: &str| ["cluster.cache_bytes", "cluster.journal_bytes"].contains(&key);
+    for shown in loaded.values.iter().filter(|shown| number(shown) && !is_chosen_at_startup(&shown.key)) {
         assert!(shown.value.parse::<i64>().is_ok(), "{shown:?}");
     }
 }
@@ -248,6 +249,30 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &[],
         "listeners.external uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests",
     ),
+    (
+        &["ONCELOG_CLUSTER__DATABASE=postgres://u:secret@h/d"],
+        "",
+        &[],
+        "cluster.database is set without cluster.bucket: set it to s3://NAME/PREFIX or file:///FOLDER",
+    ),
+    (
+        &["ONCELOG_CLUSTER__BUCKET=s3://b"],
+        "",
+        &[],
+        "cluster.bucket is set without cluster.database: set both for cluster mode, or neither",
+    ),
+    (
+        &["ONCELOG_CLUSTER__DATABASE=postgres://h/d", "ONCELOG_CLUSTER__BUCKET=s3://b", "ONCELOG_DURABILITY=relaxed"],
+        "",
+        &[],
+        "durability = relaxed is not available in cluster mode, where the local disk is only a cache: remove it",
+    ),
+    (
+        &["ONCELOG_CLUSTER__DATABASE=postgres://h/d", "ONCELOG_CLUSTER__BUCKET=s3://b"],
+        "cluster.cache_bytes = 100000000\ncluster.journal_bytes = 100000000",
+        &[],
+        "cluster.cache_bytes must be larger than cluster.journal_bytes, because the cache holds all that the bucket lacks",
+    ),
     (&[], "transactions.version = 3", &[], "transactions.version is 3 (file oncelog.toml): write 1 or 2"),
     (&[], "topics.offer_ids = 1", &[], "topics.offer_ids is 1 (file oncelog.toml): write auto, always or never"),
     (&["KAFKA_LISTENERS=9092"], "", &[], "KAFKA_LISTENERS holds \"9092\": write NAME://host:port"),
@@ -263,6 +288,18 @@ fn errors_are_one_sentence() {
     assert!(broken.starts_with("oncelog.toml is not valid TOML: ") && !broken.contains('\n'), "{broken}");
     let missing = load(&[], "", &["--config", "none.toml"]).unwrap_err().to_string();
     assert!(missing.starts_with("cannot read the configuration file none.toml: "), "{missing}");
+}
+
+#[test]
+fn the_secrets_of_a_cluster_are_never_shown() {
+    let vars = ["ONCELOG_CLUSTER__BUCKET=s3://b", "AWS_SECRET_ACCESS_KEY=hidden-key"];
+    let loaded = load(&vars, "cluster.database = 'postgres://u:hidden-word@h/d'", &[]).unwrap();
+    assert_eq!(loaded.config.cluster.database.as_ref().unwrap().expose(), "postgres://u:hidden-word@h/d");
+    assert_eq!(loaded.config.cluster.aws.get("AWS_SECRET_ACCESS_KEY").unwrap(), "hidden-key");
+    let wrong = ["ONCELOG_CLUSTER__DATABASE=mysql://u:hidden-word@h/d", "ONCELOG_CLUSTER__BUCKET=s3://u:hidden-key@b"];
+    let errors = wrong.map(|var| env(&[var]).map(|_| "accepted").unwrap_err().to_string());
+    let shown = format!("{:?} {:?} {errors:?}", loaded.config, loaded.values);
+    assert!(!shown.contains("hidden-"), "{shown}");
 }
 
 #[test]

@@ -29,6 +29,24 @@ macro_rules! labels {
 }
 
 labels! {
+    /// A call to the bucket. A listing or a deletion can take several requests.
+    BucketOperation {
+        Put = "put",
+        Get = "get",
+        List = "list",
+        Delete = "delete",
+    }
+
+    CallResult {
+        Ok = "ok",
+        Failed = "failed",
+    }
+
+    BucketBytes {
+        Live = "live",
+        Stored = "stored",
+    }
+
     /// The authentication mechanism.
     Credential {
         Plain = "plain",

@@ -24,6 +24,7 @@
 //! Transactional ids, producer ids, client ids, principals and hosts are never labels. They appear in the log and at
 //! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`.
 
+mod cluster;
 mod compaction;
 mod damage;
 mod groups;
@@ -44,11 +45,12 @@ use parking_lot::Mutex;
 use prometheus::proto::MetricType;
 use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEncoder};
 
+pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
-    AuthenticationResult, ConnectionRefusal, Credential, Delivery, DeniedResource, EndReason, FaultKind, FencingReason,
-    GroupState, Invariant, KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota,
-    SequenceError, SyncedFile, TransactionState, Verified,
+    AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
+    DeniedResource, EndReason, FaultKind, FencingReason, GroupState, Invariant, KeptState, LagTo, MarkerError,
+    MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};
@@ -57,6 +59,7 @@ pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, ListenerName};
+use cluster::Cluster;
 use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
@@ -93,6 +96,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `rounds.rs`: how often the owners run
 /// - `storage.rs`: logs, the journal, fsync and disk space
 /// - `compaction.rs`: log compaction
+/// - `cluster.rs`: the database, the bucket and the cache in cluster mode
 /// - `damage.rs`: the scrub and damaged partitions
 /// - `groups.rs`: consumer groups and their lag
 /// - `topics.rs`: last stable offset lag by topic
@@ -123,6 +127,7 @@ pub struct Metrics {
     storage: Storage,
     compaction: Compaction,
     damage: Damage,
+    cluster: Option<Cluster>,
     trace_spans_dropped: IntCounter,
 }
 
@@ -171,6 +176,7 @@ impl Metrics {
             storage: Storage::new(&registrar)?,
             compaction: Compaction::new(&registrar)?,
             damage: Damage::new(&registrar)?,
+            cluster: config.cluster.is_enabled.then(|| Cluster::new(&registrar, &config.cluster)).transpose()?,
             trace_spans_dropped: registrar
                 .counter("trace_spans_dropped_total", "Trace spans that did not reach the collector")?,
             hides_state: AtomicBool::new(false),
@@ -298,7 +304,10 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
 /// Whether a gauge is correct before the broker's state is first read: a constant, or one that events keep current.
 fn is_always_valid(name: &str) -> bool {
     const ALWAYS: [&str; 3] = ["oncelog_ready", "oncelog_connections", "oncelog_transaction_max_timeout_seconds"];
-    name.starts_with("process_") || name.ends_with("_info") || ALWAYS.contains(&name)
+    name.starts_with("process_")
+        || name.starts_with("oncelog_cluster_")
+        || name.ends_with("_info")
+        || ALWAYS.contains(&name)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a gauge is a float; exact for any date")]

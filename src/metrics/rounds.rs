@@ -35,6 +35,10 @@ impl Metrics {
         self.rounds.stalls.inc();
     }
 
+    pub fn coordinator_turns(&self) -> u64 {
+        self.rounds.coordinator_turns.get()
+    }
+
     pub fn coordinator_turned(&self) {
         self.rounds.coordinator_turns.inc();
     }

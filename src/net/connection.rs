@@ -71,8 +71,12 @@ where
     let writing = responses::write(write, &pipeline, peer, net, &activity);
     tokio::pin!(reading, writing);
     let idle = async {
-        activity.idle(net.limits.idle_timeout()).await;
-        CloseReason::Idle(net.limits.idle_timeout())
+        let cut_off = async { Some(net.service.cut_off()?.await) };
+        tokio::select! {
+            biased;
+            () = activity.idle(net.limits.idle_timeout()) => CloseReason::Idle(net.limits.idle_timeout()),
+            Some(why) = cut_off => CloseReason::Refused(why.into()),
+        }
     };
     let (ended, reason) = first_of([writing.as_mut(), reading, pin!(idle)]).await;
     if ended != READING {

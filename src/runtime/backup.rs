@@ -91,6 +91,8 @@ pub enum BackupRefusal {
     /// A partition's files cannot be read, so the backup would be incomplete.
     Unreadable(String),
     Stopping,
+    /// The broker has no files to copy.
+    Cluster,
 }
 
 /// The state of the active backup, if there is one.
@@ -269,6 +271,9 @@ fn remove_retained_with(active: Option<ActiveBackup>, unlink: impl FnMut(Partiti
 impl Broker {
     /// Begins a backup. The files that it needs stay until it [ends](Self::end_backup).
     pub async fn begin_backup(&self) -> Result<BackupPoint, BackupRefusal> {
+        if self.leadership().is_some() {
+            return Err(BackupRefusal::Cluster);
+        }
         let router = Arc::clone(self.router());
         let number = router.partitions.backups().begin(self.clock().now())?;
         let taken = self.request_capture(number).await;

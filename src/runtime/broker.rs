@@ -22,6 +22,7 @@ use crate::engine::{
 };
 use crate::metrics::Metrics;
 use crate::runtime::aborts::Aborts;
+use crate::runtime::cluster::Leadership;
 use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
 use crate::runtime::faults::Faults;
@@ -49,6 +50,7 @@ pub use produce::{AppendRefusal, Batch};
 /// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
 /// - Quotas: `quotas.rs`.
 /// - Monitoring and the console: `readiness.rs`, `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
+/// - Cluster mode: `cluster/leadership.rs`.
 /// - Backups and fault injection: `backup.rs`, `faults/mod.rs`.
 ///
 /// Every method that calls the coordinator can fail as described at [`request`](Self::request).
@@ -71,6 +73,7 @@ pub struct Broker {
     /// Set if ACLs are enforced.
     pub(super) policy: Option<Policy>,
     stopping: watch::Sender<bool>,
+    leadership: Option<Arc<Leadership>>,
 }
 
 #[derive(Debug, Clone)]
@@ -101,6 +104,7 @@ impl Broker {
             faults: None,
             policy: None,
             stopping: watch::Sender::new(false),
+            leadership: None,
         }
     }
 
@@ -113,6 +117,16 @@ impl Broker {
     #[must_use]
     pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
         Self { connected, ..self }
+    }
+
+    #[must_use]
+    pub fn with_leadership(self, leadership: Option<Arc<Leadership>>) -> Self {
+        Self { leadership, ..self }
+    }
+
+    /// Returns `None` on a single node.
+    pub fn leadership(&self) -> Option<&Leadership> {
+        self.leadership.as_deref()
     }
 
     pub fn responses(&self) -> &ResponseMemory {
@@ -248,19 +262,31 @@ impl Broker {
     }
 
     /// AddPartitionsToTxn and AddOffsetsToTxn (T-212).
-    pub async fn add_to_txn(
+    pub fn add_to_txn(
         &self,
         id: TransactionalId,
         producer: Producer,
         addition: Addition,
         client: Option<Arc<TxnClient>>,
+    ) -> impl Future<Output = Result<(), Refusal>> {
+        self.add(id, producer, addition, client, false)
+    }
+
+    /// Like [`add_to_txn`](Self::add_to_txn). An addition `is_implicit` if a Produce has caused it.
+    pub async fn add(
+        &self,
+        id: TransactionalId,
+        producer: Producer,
+        addition: Addition,
+        client: Option<Arc<TxnClient>>,
+        is_implicit: bool,
     ) -> Result<(), Refusal> {
         if let Addition::Parts(parts) = &addition
             && self.router().partitions.is_full_of_producers()
         {
             Box::pin(self.admit_producer(producer, parts.iter().copied().collect())).await?;
         }
-        self.request(Command::Add { id, producer, addition, client }).await.map(drop)
+        self.request(Command::Add { id, producer, addition, client, is_implicit }).await.map(drop)
     }
 
     /// A marker makes a partition remember its producer, and cannot be refused. So the limit applies before that.

@@ -9,7 +9,7 @@ use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::retention::SweepMessage;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
-use crate::store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage, low_space_message};
+use crate::store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage};
 
 /// The interval between measurements. Even a fast disk writes less than the low threshold in this time.
 const INTERVAL_MS: i64 = 1_000;
@@ -100,7 +100,7 @@ impl SpaceMonitor {
         });
         match (self.last_level, level) {
             (SpaceLevel::Ample, SpaceLevel::Low) => {
-                tracing::error!("{}", low_space_message(free, &thresholds));
+                tracing::error!("{}", self.space.low_message(free, &thresholds));
                 // The send fails only after shutdown.
                 drop(self.sweeps.send(SweepMessage::Now));
             }

@@ -5,6 +5,9 @@
 //! * A partition queues the batches of a small append. It flushes a large one in its own file, and then queues only the new
 //!   log end.
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
+//!
+//! In cluster mode the journal here has no files. Owners send their changes to the cluster's journal themselves, an entry
+//! only stands for "all that was sent so far", and writing a group means to confirm that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -37,8 +40,8 @@ const SETTLE: Duration = Duration::from_secs(5);
 /// A group with this many entries shows that several producers are busy. Rounds hold turns back while it is written.
 const SHARED_ENTRIES: usize = 4;
 
-/// Flushes every commit that `meta.db` has written so far.
-pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
+/// Flushes every commit that `meta.db` has written so far. In cluster mode, confirms all that was sent.
+pub type FlushRows = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
 
 /// The storage that group commit uses besides the journal.
 pub struct CommitStorage {
@@ -46,6 +49,7 @@ pub struct CommitStorage {
     pub space: Arc<Space>,
     pub flush_rows: FlushRows,
     pub durability: Durability,
+    pub is_replicated: bool,
 }
 
 /// The journal and its waiters. The methods form three groups, in the order in which an entry passes them:
@@ -168,15 +172,20 @@ impl GroupCommit {
         let CoordinatorTurn { mut at_once, mut held, heartbeats, concerns_groups, markers, bulk, commits, redo, needs } =
             turn;
         let mut state = self.state.lock();
-        if commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
+        // A deposed leader's state is outdated, and only a group that is formed from now on shows that it is not deposed.
+        let is_replicated = self.storage.is_replicated;
+        let needs_lead =
+            is_replicated && !(held.is_empty() && heartbeats.is_empty() || is_in(Bug::ReadWithoutNewGroup));
+        if needs_lead || commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
             state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
         }
-        if concerns_groups {
+        if concerns_groups || needs_lead {
             state.groups_entry = state.rows_entry;
         }
         for (part, requests) in markers {
             // A marker may be written before its decision is on disk only if recovery could truncate it again.
-            let is_safe = state.journal.tracks_end(part) || is_in(Bug::MarkerIntoUnknownLog);
+            // In a cluster, no prefix of the journal has a marker without its decision.
+            let is_safe = state.journal.tracks_end(part) || is_replicated || is_in(Bug::MarkerIntoUnknownLog);
             let send = if bulk.contains(&part) { Outgoing::Bulk } else { Outgoing::Partition };
             if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
         }
@@ -221,7 +230,9 @@ impl GroupCommit {
         outbox: &mut Vec<Outgoing>,
     ) -> Option<PendingFlush> {
         let mut flushes = shared.flushes.lock();
-        if shared.published().availability != Availability::Gone {
+        if self.storage.is_replicated {
+            flushes.last_entry = self.state.lock().journal.add_rows(None);
+        } else if shared.published().availability != Availability::Gone {
             let entry = self.state.lock().journal.add_end(done.part, done.job.position());
             // Other batches need not wait for this entry. They depend on nothing in `meta.db`, and recovery
             // keeps them unless they follow a marker that it truncates.
@@ -243,6 +254,9 @@ impl GroupCommit {
         last_entry: &mut u64,
         outbox: &mut Vec<Outgoing>,
     ) -> Option<PendingFlush> {
+        if self.storage.is_replicated {
+            return self.send_if_small(shared, written, last_entry, outbox);
+        }
         let is_gone = shared.published().availability == Availability::Gone;
         let mut state = self.state.lock();
         let fits = |batches: &Vec<AssignedBatch>| !is_gone && state.journal.accepts(AssignedBatch::size_of(batches));
@@ -251,6 +265,27 @@ impl GroupCommit {
         drop(state);
         self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
         None
+    }
+
+    #[cold]
+    fn send_if_small(
+        &self,
+        shared: &Arc<SharedPartition>,
+        mut written: PendingFlush,
+        last_entry: &mut u64,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        if written.batches.take().is_none() || !written.job.send() {
+            return Some(written);
+        }
+        *last_entry = self.state.lock().journal.add_rows(None);
+        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        None
+    }
+
+    /// In cluster mode a flush only sends. A pool thread that flushes outside group commit calls this before it publishes.
+    pub fn confirm_sent(&self) -> Result<(), StoreError> {
+        if self.storage.is_replicated { (self.storage.flush_rows)() } else { Ok(()) }
     }
 
     fn wait(&self, entry: u64, waiter: Waiter, outbox: &mut Vec<Outgoing>) {
@@ -358,8 +393,8 @@ impl GroupCommit {
         buffer: &mut Vec<u8>,
         mut deliver: impl FnMut(Vec<Outgoing>),
     ) -> Result<(), StoreError> {
-        if group.flushes_rows {
-            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
+        if group.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
+            self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }
         if group.has_file() {
             let written = match self.timed(SyncedFile::Journal, || group.write(buffer)) {
@@ -444,7 +479,7 @@ impl GroupCommit {
             settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
         }
         if settlement.flushes_rows {
-            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
+            self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }
         self.state.lock().journal.settled(settlement);
         Ok(())

@@ -15,7 +15,7 @@ use crate::runtime::broker::Broker;
 use crate::runtime::partition::published::Availability;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
-use crate::store::log::repair::REPAIR_ADVICE;
+use crate::store::log::repair::repair_advice;
 use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
 pub use transfer::{ReadAhead, Selected, Transfer};
@@ -353,7 +353,8 @@ impl Broker {
         })
     }
 
-    /// Reports a read error. Damage is logged only once per partition, because clients keep retrying.
+    /// Reports a read error. Damage is logged only once per partition, because clients keep retrying. In cluster
+    /// mode, a read whose download has not ended yet gives `RequestTimedOut`.
     pub(super) fn unreadable(&self, part: PartitionId, from: Offset, error: StoreError) -> Refusal {
         match error {
             // These errors are temporary and do not indicate damage.
@@ -362,10 +363,14 @@ impl Broker {
                 if before.saturating_add(1).is_power_of_two() {
                     tracing::warn!(part = part.0, why, before, "a read is refused for now");
                 }
+                if self.leadership().is_some() {
+                    return Refusal::RequestTimedOut;
+                }
             }
             StoreError::Damaged(why) => {
                 if self.router().partitions.record_unreadable_at(part, from, &why) {
-                    tracing::error!(part = part.0, why, "part of a partition cannot be read; {REPAIR_ADVICE}");
+                    let advice = repair_advice(self.leadership().is_some());
+                    tracing::error!(part = part.0, why, "part of a partition cannot be read; {advice}");
                 }
             }
             StoreError::Broken(_) => self.router().broken(&error),

@@ -68,6 +68,8 @@ pub enum CoordinatorMessage {
     MoveLogStart(MoveLogStart),
     /// The rows that flag these partitions as transactional are on disk.
     FirstFlushed(Vec<PartitionId>),
+    /// In cluster mode: this decision is confirmed.
+    Confirmed(u64),
     /// Causes a turn, for example because a decision is ready or a test has moved the clock.
     Wake,
     /// A measurement has found free disk space again.
@@ -145,7 +147,11 @@ pub enum Command {
         producer: Producer,
         addition: Addition,
         client: Option<Arc<TxnClient>>,
+        /// A Produce has caused it, so no client gets the reply.
+        is_implicit: bool,
     },
+    /// Does nothing. In cluster mode its reply, like any that is held, shows that this broker still leads.
+    Confirm,
     /// A partition has no grant for a Produce. The coordinator sends the grant again or replies with the refusal.
     Verify {
         id: TransactionalId,

@@ -11,6 +11,7 @@ pub mod access;
 pub mod administration;
 pub mod backup;
 pub mod broker;
+pub mod cluster;
 pub mod codec_pool;
 pub mod compaction;
 mod consumer_groups;

@@ -1,7 +1,8 @@
 //! Whether the broker can serve clients.
 
 use crate::runtime::broker::Broker;
-use crate::store::log::repair::REPAIR_ADVICE;
+use crate::runtime::cluster::Leadership;
+use crate::store::log::repair::repair_advice;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Readiness {
@@ -14,14 +15,16 @@ impl Broker {
     pub fn readiness(&self) -> Readiness {
         let router = self.router();
         let mut reasons = router.partitions.damages();
-        reasons.extend((!reasons.is_empty()).then(|| REPAIR_ADVICE.to_owned()));
+        reasons.extend((!reasons.is_empty()).then(|| repair_advice(self.leadership().is_some()).to_owned()));
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
             router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),
         );
+        reasons.extend(self.leadership().and_then(Leadership::outage));
         // Low disk space is only a warning, because the broker still serves everything except new records.
         let ready = reasons.is_empty();
         reasons.extend(router.partitions.space().alarms());
+        reasons.extend(self.leadership().into_iter().flat_map(Leadership::alarms));
         if self.simulates_full_disk() {
             reasons.push("a full disk is simulated by an injected fault (/v1/faults)".to_owned());
         }

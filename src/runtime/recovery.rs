@@ -17,6 +17,7 @@ use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::published::{Availability, OldestOpen, Published, SharedPartition};
+use crate::runtime::partition::turn::Phase;
 use crate::runtime::partition::{PartitionOwner, PartitionSettings};
 use crate::runtime::partitions::{MarkerBacklog, Partitions};
 use crate::store::journal::ReplayedLog;
@@ -133,11 +134,13 @@ impl PartitionRecovery<'_> {
     }
 
     /// Returns the partitions with a pending marker or an open transaction. After a power cut it adds all that were ever
-    /// in a transaction, because their logs may hold one whose row was lost.
+    /// in a transaction, because their logs may hold one whose row was lost. In a cluster, that row precedes the records in the
+    /// journal.
     fn needed(&self) -> SortedSet<PartitionId> {
         let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
-        let may_lack_rows = !self.clean && !self.settings.this_boot.is_reconciled();
+        let may_lack_rows =
+            !(self.clean || self.settings.this_boot.is_reconciled() || self.settings.config.cluster.is_enabled);
         let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && may_lack_rows);
         pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
     }
@@ -251,7 +254,7 @@ impl PartitionRecovery<'_> {
         self.coordinator.markers_without_end().for_each(|(part, _)| drop(grants.remove(&part)));
         for (part, grants) in grants {
             if let Some(opened) = opened.get_mut(&part) {
-                opened.owner.turn_to_disk(grants, self.now)?;
+                opened.owner.turn_to_disk(grants, Phase::Startup, self.now)?;
                 // Publish again, because the grant carries the transaction's start time.
                 opened.owner.publish();
             }
@@ -291,8 +294,11 @@ impl RecoveredPartitions {
             return Ok(if self.damaged.contains(&part) { MarkerState::Parked } else { MarkerState::Synced });
         };
         if opened.backlog.is_empty() {
-            let turn =
-                opened.owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(vec![(decision_id, request)])], now)?;
+            let turn = opened.owner.turn_to_disk(
+                vec![PartitionMessage::WriteMarkers(vec![(decision_id, request)])],
+                Phase::Startup,
+                now,
+            )?;
             match (turn.damaged, marker_write(&turn.at_once)) {
                 (Some(why), _) => {
                     if let Some(opened) = self.opened.remove(&part) {

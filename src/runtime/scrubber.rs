@@ -16,7 +16,7 @@ use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::Scrub;
-use crate::store::log::repair::REPAIR_ADVICE;
+use crate::store::log::repair::repair_advice;
 use crate::store::scrub_checkpoint::ScrubCheckpoint;
 
 const STEP_BYTES: u64 = 256 << 10;
@@ -118,7 +118,8 @@ impl Scrubber {
                     self.checkpoint.damaged.insert(part, from);
                     self.store();
                     if let Some(why) = what.filter(|why| self.router.partitions.record_unreadable(part, why)) {
-                        tracing::error!(part = part.0, why, "the scrub has found damage; {REPAIR_ADVICE}");
+                        let advice = repair_advice(self.disk.is_replicated());
+                        tracing::error!(part = part.0, why, "the scrub has found damage; {advice}");
                     }
                     return Ok(());
                 }

@@ -68,6 +68,14 @@ impl HttpTls {
         Ok(Self { admin: http_tls("admin", config.admin.tls.as_ref())?, console: http_tls("console", console)? })
     }
 
+    /// Answers probes and scrapes until the returned sender is dropped.
+    #[expect(clippy::disallowed_methods, reason = "the task ends with the sender")]
+    pub(super) fn serve_waiting(&self, port: TcpListener, config: &Config, state: State) -> watch::Sender<bool> {
+        let (serving, ended) = watch::channel(false);
+        tokio::spawn(admin::serve(port, state, Gate::new(config, self.admin.clone(), None), ended));
+        serving
+    }
+
     pub(super) fn serve(
         self,
         admin_port: TcpListener,

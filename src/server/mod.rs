@@ -1,6 +1,7 @@
 //! Builds a broker from its configuration and runs it. Begin reading at `startup`, then `shutdown`. `serve` runs both
 //! for the process, and `restart` replaces the process after a storage failure.
 
+mod cluster;
 mod declared;
 mod declared_access;
 mod fingerprint;
@@ -29,7 +30,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::clock::Clock;
-use crate::config::{Config, ListenerName};
+use crate::config::{Config, ListenerName, OnSyncFailure};
 use crate::runtime::broker::Broker;
 use crate::runtime::partitions::Pool;
 use crate::runtime::retention::SweepMessage;
@@ -40,6 +41,7 @@ use crate::store::disk::Disk;
 use crate::store::meta::CoordinatorStore;
 use crate::telemetry::Traces;
 
+pub use cluster::{BackEnds, open_bucket, open_database};
 pub use program::{restore_name, same_program};
 pub use restart::register_signals;
 pub use serve::serve;
@@ -73,18 +75,23 @@ pub struct Dependencies {
     /// Called after a storage failure that leaves the contents of the disk unknown.
     pub on_broken: OnBroken,
     pub traces: Option<Arc<Traces>>,
+    /// Replaces the database and the bucket of the settings.
+    pub back_ends: Option<BackEnds>,
 }
 
 impl Dependencies {
     pub fn real(config: &Config) -> Self {
         let clock = Clock::system();
-        let (policy, since) = (config.on_sync_failure, clock.clone());
+        // A cluster's broker loses nothing by starting over, and is needed as a follower.
+        let policy = if config.cluster.is_enabled { OnSyncFailure::Restart } else { config.on_sync_failure };
+        let since = clock.clone();
         Self {
             clock,
             wrap_disk: Box::new(|disk| disk),
             wrap_store: Box::new(|store| store),
             on_broken: Box::new(move |error| restart::start_over(error, policy, since.now())),
             traces: None,
+            back_ends: None,
         }
     }
 }
@@ -98,6 +105,7 @@ pub struct Running {
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
     threads: Threads,
+    leader: Option<cluster::Leader>,
     _lock: DirLock,
 }
 

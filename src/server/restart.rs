@@ -19,6 +19,7 @@ use super::program::same_program;
 use crate::config::OnSyncFailure;
 use crate::engine::Now;
 use crate::store::StoreError;
+use crate::store::cluster::is_deposed;
 use crate::store::disk::Disk;
 
 /// An internal variable that counts consecutive restarts.
@@ -97,7 +98,11 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
         tracing::error!(%error, "storage failed while the broker stopped: ended without finishing, the next start recovers");
         std::process::exit(STOPPED);
     }
-    tracing::error!(%error, ?policy, "storage failed: what is on disk is not known any more, starting over");
+    if is_deposed(error) {
+        tracing::warn!("another broker has taken over: starting over as a follower");
+    } else {
+        tracing::error!(%error, ?policy, "storage failed: what is on disk is not known any more, starting over");
+    }
     let fingerprint = SERVED.get().map(|served| served.fingerprint(now));
     let went_away = fingerprint.as_ref().is_some_and(|fingerprint| fingerprint.went_away);
     let code = match policy {
@@ -113,7 +118,7 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
 fn replace(cause: &StoreError, now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
     let mut command = same_program();
-    command.env(COUNT, before.saturating_add(1).to_string());
+    command.env(COUNT, if is_deposed(cause) { 0 } else { before.saturating_add(1) }.to_string());
     command.env(LOST_WRITES, if matches!(cause, StoreError::Broken(_)) { "1" } else { "0" });
     if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
         command.env(DATA, fingerprint);

@@ -37,7 +37,8 @@ pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
 pub(super) fn space_limits(config: &Config) -> SpaceLimits {
     let Storage { reserve_bytes, low_free_bytes, high_free_bytes, .. } = config.storage;
     SpaceLimits {
-        reserve_bytes: u64::try_from(reserve_bytes).unwrap_or(0),
+        // A cluster's limits are soft, so its transactions can end without a reserve.
+        reserve_bytes: if config.cluster.is_enabled { 0 } else { u64::try_from(reserve_bytes).unwrap_or(0) },
         low_bytes: u64::try_from(low_free_bytes).ok(),
         high_bytes: u64::try_from(high_free_bytes).ok(),
     }

@@ -5,10 +5,13 @@
 //! 3. Every loaded partition writes a recovery point.
 //! 4. The coordinator stores those points and stops, followed by the journal's threads and the partition pool.
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
+//!
+//! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use super::cluster::Leader;
 use super::{Running, StartError, Threads};
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::retention::SweepMessage;
@@ -23,8 +26,15 @@ impl Running {
         self.broker.begin_shutdown();
         self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
         self.stop.send_replace(true);
-        while self.tasks.join_next().await.is_some() {}
-        stop_threads(self.threads).await
+        let finished = async { while self.tasks.join_next().await.is_some() {} };
+        match &self.leader {
+            None => finished.await,
+            Some(leader) => tokio::select! {
+                () = finished => {}
+                () = leader.cut_off() => {}
+            },
+        }
+        stop_owners(self.threads, self.leader).await
     }
 
     /// Simulates a crash for tests. The directory is not marked clean.
@@ -34,7 +44,12 @@ impl Running {
     }
 }
 
-pub(super) async fn stop_threads(threads: Threads) -> Result<(), StartError> {
+pub(super) async fn stop_owners(threads: Threads, leader: Option<Leader>) -> Result<(), StartError> {
+    if let Some(leader) = leader {
+        threads.abandon();
+        leader.resign().await;
+        return Ok(());
+    }
     let ended = tokio::task::spawn_blocking(move || threads.stop()).await;
     ended.map_err(|error| StartError(format!("shutdown was interrupted: {error}")))?
 }

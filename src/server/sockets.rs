@@ -14,8 +14,29 @@ use crate::store::dir_lock::Process;
 /// The sockets of the broker, bound but not listening yet.
 pub(super) struct BoundSockets {
     listeners: Vec<(ListenerName, TcpSocket)>,
-    admin: TcpSocket,
+    admin: AdminPort,
     console: Option<ConsolePort>,
+}
+
+enum AdminPort {
+    Bound(TcpSocket),
+    /// A broker of a cluster answers probes while it follows.
+    Listening(std::net::TcpListener),
+}
+
+impl AdminPort {
+    fn listen(self) -> std::io::Result<std::net::TcpListener> {
+        match self {
+            Self::Bound(socket) => socket.listen(BACKLOG)?.into_std(),
+            Self::Listening(listener) => Ok(listener),
+        }
+    }
+}
+
+const BACKLOG: u32 = 1024;
+
+fn cannot_listen(error: std::io::Error) -> StartError {
+    StartError(format!("cannot listen: {error}"))
 }
 
 /// The same sockets once clients can connect. They wait in the kernel's backlog until they are accepted.
@@ -47,7 +68,7 @@ impl BoundSockets {
             limit_send_buffer(&socket, config.memory.limit_bytes);
             listeners.push((name.clone(), socket));
         }
-        let admin = bind("admin.bind", &config.admin.bind)?;
+        let admin = AdminPort::Bound(bind("admin.bind", &config.admin.bind)?);
         Ok(Self { listeners, admin, console: ConsolePort::bind(&config.console)? })
     }
 
@@ -69,14 +90,19 @@ impl BoundSockets {
         Ok((bound.join(","), advertised.join(",")))
     }
 
+    /// Opens the admin port ahead of the others, and returns a second handle on it.
+    pub(super) fn listen_on_admin(self) -> Result<(Self, TcpListener), StartError> {
+        let listener = self.admin.listen().map_err(cannot_listen)?;
+        let early = listener.try_clone().and_then(TcpListener::from_std).map_err(cannot_listen)?;
+        Ok((Self { admin: AdminPort::Listening(listener), ..self }, early))
+    }
+
     pub(super) fn listen(self) -> Result<OpenPorts, StartError> {
-        let listen =
-            |socket: TcpSocket| socket.listen(1024).map_err(|error| StartError(format!("cannot listen: {error}")));
         let mut listeners = Vec::new();
         for (name, socket) in self.listeners {
-            listeners.push((name, listen(socket)?));
+            listeners.push((name, socket.listen(BACKLOG).map_err(cannot_listen)?));
         }
-        let admin = listen(self.admin)?;
+        let admin = self.admin.listen().and_then(TcpListener::from_std).map_err(cannot_listen)?;
         Ok(OpenPorts { listeners, admin, console: self.console.map(ConsolePort::listen).transpose()?.flatten() })
     }
 }

@@ -15,6 +15,9 @@
 //! 9. **Listen and accept.** No request is read earlier, so no client sees a partly recovered state.
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
+//!
+//! In cluster mode, steps 3 and 4 are replaced: the broker answers on its admin port and follows the cluster's journal until
+//! it may lead (`cluster.rs`). It confirms what recovery has changed before step 7.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,12 +28,14 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Span;
 
+use super::cluster::{self, BackEnds, Leader, NoLead, Status};
 use super::http_ports::HttpTls;
 use super::listener_security::Keys;
 use super::observer::ConnectionObserver;
 use super::settings::{NODE_ID, PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
-use super::shutdown::stop_threads;
+use super::shutdown::stop_owners;
 use super::sockets::{BoundSockets, OpenPorts, Ports};
+use super::threads::on_thread;
 use super::wrong_listener::WrongListener;
 use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, restart};
 use crate::api::{self, Ctx, Handlers};
@@ -38,11 +43,12 @@ use crate::clock::Clock;
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::coordinator::CoordinatorState;
+use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::{SortedMap, TopicId};
-use crate::http::admin::Ops;
+use crate::http::admin::{Ops, State};
 use crate::http::console;
 use crate::metrics::Metrics;
 use crate::net::{NetLimits, Network};
@@ -51,18 +57,19 @@ use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
 use crate::runtime::events::{Events, TxnTracer};
 use crate::runtime::faults::Faults;
-use crate::runtime::group_commit::{self, GroupCommit};
+use crate::runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::runtime::history::History;
 use crate::runtime::partition::PartitionSettings;
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
 use crate::runtime::router::{OnBroken, Router, RouterParts};
 use crate::store::StoreError;
+use crate::store::cluster::{ClusterDisk, ClusterRows, Writer};
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal::{self, OpenedJournal};
 use crate::store::log::{case_of, remove_leftovers};
-use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
+use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve};
 use crate::store::names::UNUSED;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
@@ -86,7 +93,7 @@ pub(super) async fn open(
     dependencies: Dependencies,
     is_listening: &AtomicBool,
 ) -> Result<Running, StartError> {
-    let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces } = dependencies;
+    let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces, back_ends } = dependencies;
     let config = Arc::new(config);
 
     // 1. Bind.
@@ -98,6 +105,7 @@ pub(super) async fn open(
     kafka_volume::refuse(&config.data_dir)?;
     refuse_unfinished_restore(&config.data_dir).map_err(StartError)?;
     refuse_unfinished_repair(&config.data_dir).map_err(StartError)?;
+    cluster::refuse_other_mode(&config)?;
     let lock = lock(&config.data_dir)?;
     if config.marker_sync == MarkerSync::Redo {
         tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");
@@ -105,27 +113,59 @@ pub(super) async fn open(
     declared_access::certificates(&config)?;
     let http_tls = HttpTls::open(&config)?;
     let keys = Keys::open(&config, clock.clone()).await?;
-    let ports = open_if_empty(sockets, &config.data_dir, is_listening)?;
 
-    // 3 to 7. Open meta.db, recover, and start the threads.
-    let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
-    let recovered = recover(&config, &clock, data_dir, wrap_store, traces.clone(), history.clone())?;
-    let (threads, mut broker) = start_owners(&config, clock, recovered, on_broken)?;
+    // 3 to 7. Open meta.db or take the lead, recover, and start the threads.
+    let inputs = Inputs {
+        config: Arc::clone(&config),
+        clock: clock.clone(),
+        wrap_store,
+        traces: traces.clone(),
+        history: history.clone(),
+    };
+    let (ports, recovered, mut leader) = match config.cluster.is_enabled {
+        false => {
+            let ports = open_if_empty(sockets, &config.data_dir, is_listening)?;
+            let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
+            (ports, recover(inputs, data_dir, new_metrics(&config)?)?, None)
+        }
+        true => Box::pin(take_over(inputs, (back_ends, wrap_disk), (sockets, &http_tls), &on_broken)).await?,
+    };
+    let (threads, broker) = start_owners(&config, clock, recovered, on_broken)?;
+    leader.iter_mut().try_for_each(|leader| leader.serve(broker.router()))?;
+    let mut broker = broker.with_leadership(leader.as_ref().map(|leader| Arc::clone(&leader.leadership)));
     broker.set_property("listeners", bound);
     broker.set_property("advertised.listeners", advertised);
     let broker = Arc::new(broker);
 
     // 8. Apply the declarations.
     if let Err(error) = declared::declare(&broker, &config).await {
-        stop_threads(threads).await?;
+        stop_owners(threads, leader).await?;
         return Err(error);
     }
 
     // 9. Listen.
+    is_listening.store(true, Ordering::SeqCst);
+    let started = Started { config, broker, traces, history, threads, leader, lock };
+    accept(started, ports.open()?, keys, http_tls)
+}
+
+/// A broker that has everything but its open ports.
+struct Started {
+    config: Arc<Config>,
+    broker: Arc<Broker>,
+    traces: Option<Arc<Traces>>,
+    history: Option<Arc<History>>,
+    threads: Threads,
+    leader: Option<Leader>,
+    lock: DirLock,
+}
+
+/// Step 9: starts the tasks that accept connections.
+fn accept(started: Started, ports: OpenPorts, keys: Keys, http_tls: HttpTls) -> Result<Running, StartError> {
+    let Started { config, broker, traces, history, threads, leader, lock } = started;
     let (stop, stopping) = watch::channel(false);
     let mut tasks = JoinSet::new();
-    is_listening.store(true, Ordering::SeqCst);
-    let OpenPorts { listeners, admin, console } = ports.open()?;
+    let OpenPorts { listeners, admin, console } = ports;
     let (console, console_at) = console.unzip();
     let mut listening = Vec::new();
     for (name, listener) in &listeners {
@@ -140,8 +180,9 @@ pub(super) async fn open(
     let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
     let ops = Ops::new(Arc::clone(&broker), config, bound, traces, history);
     http_tls.serve(admin, console, Arc::new(ops), network, &mut tasks, stopping);
-    broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
-    Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, tasks, threads, _lock: lock })
+    let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
+    broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
+    Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, tasks, threads, leader, _lock: lock })
 }
 
 /// Step 2: locks the data directory against a second broker.
@@ -182,13 +223,79 @@ fn open_if_empty(sockets: BoundSockets, root: &Path, is_listening: &AtomicBool) 
     sockets.listen().map(Ports::Open)
 }
 
-/// A data directory whose `meta.db` is open, before recovery.
+/// A data directory whose rows can be read, before recovery.
 struct DataDir {
     disk: Arc<dyn Disk>,
     space: Arc<Space>,
-    meta: Meta,
+    rows: RowStore,
     boot: Boot,
-    wal: WalFile,
+    flush_rows: FlushRows,
+}
+
+enum RowStore {
+    /// Its journal is still to be replayed.
+    Local(Box<Meta>),
+    Cluster(ClusterRows, Box<LoadedRows>),
+}
+
+/// What recovery needs besides the data.
+struct Inputs {
+    config: Arc<Config>,
+    clock: Clock,
+    wrap_store: Wrap<Box<dyn CoordinatorStore>>,
+    traces: Option<Arc<Traces>>,
+    history: Option<Arc<History>>,
+}
+
+fn new_metrics(config: &Config) -> Result<Arc<Metrics>, StartError> {
+    let apis: Vec<(i16, &'static str)> = Api::ALL.iter().map(|api| (api.key(), api.name())).collect();
+    let metrics = Metrics::new(config, &apis).map_err(|error| StartError(format!("metrics: {error}")))?;
+    metrics.hide_state();
+    Ok(Arc::new(metrics))
+}
+
+/// Steps 3 to 6 in cluster mode. Only the admin port is open meanwhile.
+async fn take_over(
+    inputs: Inputs,
+    (back_ends, wrap_disk): (Option<BackEnds>, Wrap<Arc<dyn Disk>>),
+    (sockets, http_tls): (BoundSockets, &HttpTls),
+    on_broken: &OnBroken,
+) -> Result<(Ports, Recovered, Option<Leader>), StartError> {
+    let back_ends = back_ends.map_or_else(|| BackEnds::of(&inputs.config.cluster).map_err(StartError), Ok)?;
+    let (metrics, status) = (new_metrics(&inputs.config)?, Status::new());
+    let (sockets, admin) = sockets.listen_on_admin()?;
+    let waiting = State::Waiting { metrics: Arc::clone(&metrics), why: Arc::clone(&status.0) };
+    let _serving = http_tls.serve_waiting(admin, &inputs.config, waiting);
+    // The back ends block, which async code must not.
+    let lead = move || {
+        let config = Arc::clone(&inputs.config);
+        let writer = cluster::follow(&config, back_ends, (&inputs.clock, &metrics), &status)?;
+        let mut leader = Leader::start(Arc::clone(&writer), &config, (&inputs.clock, &metrics), &status)?;
+        let recovered =
+            open_cluster(&config, &writer, wrap_disk).and_then(|data_dir| recover(inputs, data_dir, metrics));
+        match recovered.and_then(|recovered| leader.finish_recovery(&config, &status).map(|()| recovered)) {
+            Ok(recovered) => Ok((recovered, leader)),
+            Err(error) => Err(writer.check().map_or_else(NoLead::from, |()| error.into())),
+        }
+    };
+    match on_thread("follow", lead).await? {
+        Ok((recovered, leader)) => Ok((Ports::Bound(sockets), recovered, Some(leader))),
+        Err(NoLead::Stop(error)) => Err(error),
+        Err(NoLead::Restart(error)) => {
+            on_broken(&error);
+            Err(error.into())
+        }
+    }
+}
+
+/// Reads the rows as the journal has left them, and begins this leader's incarnation.
+fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn Disk>>) -> Result<DataDir, StartError> {
+    let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
+    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
+    let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
+    let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
+    let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
+    Ok(DataDir { disk, space, rows, boot, flush_rows: Arc::new(move || writer.confirm()) })
 }
 
 /// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
@@ -215,7 +322,7 @@ fn open_data_dir(
         .inspect_err(|error| this_boot::forget_after(&*disk, error))?;
     restart::record_data_dir(&boot.cluster_id, &disk);
     log_opened(&boot, config);
-    Ok(DataDir { disk, space, meta, boot, wal })
+    Ok(DataDir { disk, space, rows: RowStore::Local(Box::new(meta)), boot, flush_rows: Arc::new(move || wal.sync()) })
 }
 
 /// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
@@ -248,18 +355,10 @@ struct Recovered {
 }
 
 /// Steps 4 to 6: brings `meta.db` and the logs into agreement.
-fn recover(
-    config: &Config,
-    clock: &Clock,
-    data_dir: DataDir,
-    wrap_store: Wrap<Box<dyn CoordinatorStore>>,
-    traces: Option<Arc<Traces>>,
-    history: Option<Arc<History>>,
-) -> Result<Recovered, StartError> {
-    let DataDir { disk, space, mut meta, boot, wal } = data_dir;
-    let apis: Vec<(i16, &'static str)> = Api::ALL.iter().map(|api| (api.key(), api.name())).collect();
-    let metrics = Arc::new(Metrics::new(config, &apis).map_err(|error| StartError(format!("metrics: {error}")))?);
-    metrics.hide_state();
+fn recover(inputs: Inputs, data_dir: DataDir, metrics: Arc<Metrics>) -> Result<Recovered, StartError> {
+    let (Inputs { config, clock, wrap_store, traces, history }, DataDir { disk, space, rows, boot, flush_rows }) =
+        (inputs, data_dir);
+    let config = &*config;
     let span = stage(traces.as_ref(), "recover");
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
     let events = Events::new(Arc::clone(&metrics)).with_tracer(tracer).with_history(history);
@@ -269,17 +368,24 @@ fn recover(
 
     // 4. Replay the journal.
     let failed = |error: &StoreError| this_boot::forget_after(&*disk, error);
-    let OpenedJournal { journal, rows, logs, this_boot } =
-        span.in_scope(|| replay_journal(config, &disk, &space, &mut meta)).inspect_err(failed)?;
+    let (store, OpenedJournal { journal, rows, logs, this_boot }) =
+        span.in_scope(|| replay_journal(config, &disk, &space, rows)).inspect_err(failed)?;
 
     // 5. Load the coordinator's state.
     let mut state = CoordinatorState::load(rows, &settings.groups, clock.now()).with_limits(coordinator_limits(config));
 
     // 6. Recover the partitions.
-    let commits = GroupCommit::new(journal, storage(config, &disk, &space, &wal), clock.clone(), metrics);
+    let storage = CommitStorage {
+        disk: Arc::clone(&disk),
+        space: Arc::clone(&space),
+        flush_rows: Arc::clone(&flush_rows),
+        durability: config.durability,
+        is_replicated: config.cluster.is_enabled,
+    };
+    let commits = GroupCommit::new(journal, storage, clock.clone(), metrics);
     let part_settings =
         partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot);
-    let mut store = with_reserve(wrap_store(Box::new(meta)), &part_settings);
+    let mut store = with_reserve(wrap_store(store), &part_settings);
     let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
     let catalog = Arc::clone(state.stored_catalog());
     remove_deleted_topics(&*disk, &catalog, &boot.starts).inspect_err(failed)?;
@@ -295,7 +401,7 @@ fn recover(
     span.in_scope(|| recovery.run(&partitions)).inspect_err(failed)?;
     drop(span);
     if !state.rows().is_empty() {
-        store.commit(state.rows()).and_then(|_| wal.sync()).inspect_err(failed)?;
+        store.commit(state.rows()).and_then(|_| flush_rows()).inspect_err(failed)?;
     }
     state.commit();
     part_settings.this_boot.record_reconciled().inspect_err(failed)?;
@@ -306,18 +412,18 @@ fn replay_journal(
     config: &Config,
     disk: &Arc<dyn Disk>,
     space: &Space,
-    meta: &mut Meta,
-) -> Result<OpenedJournal, StoreError> {
+    rows: RowStore,
+) -> Result<(Box<dyn CoordinatorStore>, OpenedJournal), StoreError> {
+    let mut meta = match rows {
+        RowStore::Local(meta) => meta,
+        RowStore::Cluster(store, rows) => return Ok((Box::new(store), OpenedJournal::without_files(*rows))),
+    };
     let bytes = match config.durability {
         Durability::Strict => u64::try_from(config.storage.journal_bytes).unwrap_or(0),
         Durability::Relaxed => 0,
     };
-    journal::start(disk, space, meta, uuid::Uuid::new_v4().as_u64_pair().1, bytes)
-}
-
-fn storage(config: &Config, disk: &Arc<dyn Disk>, space: &Arc<Space>, wal: &WalFile) -> group_commit::CommitStorage {
-    let (disk, space, wal) = (Arc::clone(disk), Arc::clone(space), wal.clone());
-    group_commit::CommitStorage { disk, space, flush_rows: Box::new(move || wal.sync()), durability: config.durability }
+    let opened = journal::start(disk, space, &mut *meta, uuid::Uuid::new_v4().as_u64_pair().1, bytes)?;
+    Ok((meta, opened))
 }
 
 /// Wraps the store so that it uses the reserve on a full disk, and skips checkpoints while a backup copies it.

@@ -141,6 +141,17 @@ fn spawn_rounds(router: &Arc<Router>, clock: &Clock) -> Result<JoinHandle<()>, S
     is_open.recv().map_or(Ok(thread), |error| Err(StartError(format!("thread rounds cannot start: {error}"))))
 }
 
+/// Runs blocking work on a thread that the process does not wait for when it exits.
+pub(super) async fn on_thread<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, StartError> {
+    let (done, result) = tokio::sync::oneshot::channel();
+    // The send fails only if the caller has given up.
+    thread(name, move || drop(done.send(work())))?;
+    result.await.map_err(|_| StartError(format!("thread {name} ended with a panic")))
+}
+
 pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {
     std::thread::Builder::new()
         .name(name.to_owned())

@@ -65,6 +65,12 @@ pub trait File: Send + Sync {
     /// unknown, and a successful retry proves nothing.
     fn sync_data(&self) -> io::Result<()>;
 
+    /// In cluster mode, queues the bytes below `end` for the journal and never waits for the database. Returns false if
+    /// the caller must call [`sync_data`](Self::sync_data) instead.
+    fn send(&self, _end: u64) -> io::Result<bool> {
+        Ok(false)
+    }
+
     /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.
     fn drop_cache(&self) -> io::Result<()>;
 
@@ -88,6 +94,18 @@ pub trait Disk: Send + Sync {
     /// Creates a file, or empties the one that is there. Its directory entry is durable after
     /// [`sync_dir`](Self::sync_dir).
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>>;
+
+    /// Creates a large file that is flushed only now and then. In cluster mode its bytes bypass the database, and a flush
+    /// can fail with [`Unavailable`](super::cluster::backend::Unavailable) and be repeated.
+    fn create_bulk(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.create(path)
+    }
+
+    /// Whether the files live in a cluster's database and bucket. Whatever was flushed is then verified against a checksum
+    /// before it is read after a restart, so opening a log need not look for files that are cut short or outdated.
+    fn is_replicated(&self) -> bool {
+        false
+    }
 
     fn size(&self, path: &Path) -> io::Result<u64>;
 

@@ -4,13 +4,16 @@ use std::io;
 
 use rustix::io::Errno;
 
+use super::cluster::backend::Unavailable;
+
 /// A storage failure. It is never ignored and never reported as the client's mistake.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The disk is full and nothing changed. The caller refuses the request or retries with back-off.
     #[error("no space left: {0}")]
     Full(String),
-    /// File descriptors or memory ran out. This is handled like `Full`, but freeing disk space does not help.
+    /// File descriptors or memory ran out, or the bucket is away. This is handled like `Full`, but freeing disk space does
+    /// not help.
     #[error("{0}")]
     Busy(String),
     /// A read failed or found corrupt data, and nothing changed. The text names the file and the position.
@@ -32,9 +35,10 @@ impl StoreError {
         busy(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
     }
 
-    /// A failed flush is always `Broken`, even with `ENOSPC`, because the page cache no longer matches the disk.
+    /// A failed flush is `Broken`, even with `ENOSPC`, because the page cache no longer matches the disk. Only the upload
+    /// of a bulk file can be repeated.
     pub fn from_sync(what: &str, error: &io::Error) -> Self {
-        Self::Broken(format!("{what}: {error}"))
+        unavailable(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
     }
 
     /// A failed read is `Damaged`, unless file descriptors or memory ran out. See also [`is_failed_read`].
@@ -59,9 +63,20 @@ fn busy(what: &str, error: &io::Error) -> Option<StoreError> {
         Some(Errno::MFILE) => "the limit of open files is reached: raise it for this process (ulimit -n, LimitNOFILE=)",
         Some(Errno::NFILE) => "the system's limit of open files is reached: raise fs.file-max",
         Some(Errno::NOMEM) => "the system has no memory left for it",
-        Some(_) | None => return None,
+        Some(_) | None => return unavailable(what, error),
     };
     Some(StoreError::Busy(format!("{what}: {why}")))
+}
+
+fn unavailable(what: &str, error: &io::Error) -> Option<StoreError> {
+    let why = error.get_ref()?.downcast_ref::<Unavailable>()?;
+    Some(StoreError::Busy(format!("{what}: {why}")))
+}
+
+impl From<Unavailable> for StoreError {
+    fn from(Unavailable(why): Unavailable) -> Self {
+        Self::Busy(why)
+    }
 }
 
 #[cfg(test)]

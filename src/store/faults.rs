@@ -233,6 +233,15 @@ impl Disk for FaultyDisk {
         Ok(self.wrap(path, self.inner.create(path)?))
     }
 
+    fn create_bulk(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.faults.check(Operation::Create, path)?;
+        Ok(self.wrap(path, self.inner.create_bulk(path)?))
+    }
+
+    fn is_replicated(&self) -> bool {
+        self.inner.is_replicated()
+    }
+
     fn size(&self, path: &Path) -> io::Result<u64> {
         self.faults.check(Operation::Stat, path)?;
         self.inner.size(path)

@@ -25,6 +25,8 @@ pub const SCRUB_FILE: &str = "scrub-checkpoint";
 pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 /// Exists during `oncelog restore`, and remains if that is interrupted.
 pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
+/// The folder with all that a broker in cluster mode keeps. Every startup empties it.
+pub const CACHE: &str = "cache";
 /// What a directory may hold although no broker has served from it.
 pub const UNUSED: [&str; 3] = [LOCK, NEW_META, "lost+found"];
 

@@ -263,7 +263,7 @@ impl Space {
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
         let (free, thresholds) = (state.free, state.thresholds);
-        let low = (self.level() == SpaceLevel::Low).then(|| low_space_message(free, &thresholds));
+        let low = (self.level() == SpaceLevel::Low).then(|| self.low_message(free, &thresholds));
         let missing = match state.reserve {
             Reserve::Spent => {
                 Some(format!("the disk was full, and the space reserved for commits and aborts ({RESERVE}) was used"))
@@ -282,18 +282,25 @@ impl Space {
         });
         low.into_iter().chain(missing).collect()
     }
+
+    /// Explains why records are refused and what the operator can do.
+    pub fn low_message(&self, free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
+        let (place, advice) = match self.disk.is_replicated() {
+            false => ("on the disk", "remove files or topics, shorten retention, or lower these settings"),
+            true => (
+                "in the journal and the cache",
+                "checkpoints free them, so check the bucket, or raise cluster.journal_bytes and cluster.cache_bytes",
+            ),
+        };
+        format!(
+            "{free} bytes free {place}: below {low} (storage.low_free_bytes) records and new topics are refused, until \
+             {high} (storage.high_free_bytes) are free again: {advice}"
+        )
+    }
 }
 
 fn unfinished() -> PathBuf {
     PathBuf::from(format!("{RESERVE}{TEMPORARY_SUFFIX}"))
-}
-
-/// Explains why records are refused and what the operator can do.
-pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
-    format!(
-        "{free} bytes free on the disk: below {low} (storage.low_free_bytes) records and new topics are refused, until \
-         {high} (storage.high_free_bytes) are free again: remove files or topics, shorten retention, or lower these settings"
-    )
 }
 
 #[cfg(test)]

@@ -28,6 +28,8 @@ use throttle::Throttle;
 
 /// The target of spans that are sent to the collector. Log lines do not show these spans.
 const SENT: &str = "oncelog::sent";
+/// These libraries log every statement and retry, and the broker reports their errors itself. `log.level` can name them.
+const SILENCED: &str = "tokio_postgres=off,object_store=off";
 /// The OpenTelemetry instrumentation scope.
 const SCOPE: &str = "oncelog";
 
@@ -43,7 +45,7 @@ pub struct Telemetry {
 /// Fails if `log.level` is invalid, the exporter cannot be created, or logging was already started.
 pub fn init(config: &Config) -> Result<Telemetry, String> {
     let log = &config.log;
-    let filter = EnvFilter::try_new(targets::with_current_names(&log.level))
+    let filter = EnvFilter::try_new(format!("{SILENCED},{}", targets::with_current_names(&log.level)))
         .map_err(|error| format!("log.level {:?}: {error}", log.level))?;
     let counts = Arc::new(SpanCounts::default());
     let cannot = |error| format!("logging cannot start: {error}");

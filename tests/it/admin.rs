@@ -1,5 +1,7 @@
 //! Creating, listing, describing and deleting topics.
 
+use std::path::Path;
+
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -14,6 +16,7 @@ use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
+use crate::retention::names;
 
 /// V-123, V-124: the advertised versions and features keep clients on the classic protocol.
 #[test]
@@ -327,11 +330,9 @@ fn the_log_dir_is_described() {
             client = broker.connect();
         }
         let dir = broker.config().data_dir.clone();
-        let size = |name: &str| {
-            let files = std::fs::read_dir(dir.join(name)).map(|files| files.map(Result::unwrap).collect());
-            let files: Vec<_> = files.unwrap_or_default();
-            let logs = files.iter().filter(|file| file.file_name().to_string_lossy().ends_with(".log"));
-            logs.map(|file| i64::try_from(file.metadata().unwrap().len()).unwrap()).sum::<i64>()
+        let size = |dir: &str| {
+            let logs = names(&broker, dir, ".log").into_iter().map(|name| Path::new(dir).join(name));
+            logs.map(|log| broker.disk().size(&log).unwrap().cast_signed()).sum::<i64>()
         };
         assert!(size("t-1") > 600 && size("u-0") > 60);
         for version in 1..=4 {

@@ -3,16 +3,19 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use oncelog::config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog::server::{Dependencies, Running, start};
+use oncelog::store::disk::Disk;
 use oncelog::store::log::is_partition;
 use oncelog::store::names::{partition_file, root_file};
+use oncelog::store::os_disk::OsDisk;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::cluster::{self, MemBackEnds};
 use crate::raw::Client;
 
 /// Dropping the broker simulates a crash.
@@ -24,6 +27,10 @@ pub(crate) struct TestBroker {
     dir: Arc<TempDir>,
     /// The files of unknown names that the test has put there before the startup.
     planted: BTreeSet<PathBuf>,
+    /// The database and the bucket, which only a broker in cluster mode uses.
+    pub(crate) back_ends: MemBackEnds,
+    /// The replicated disk of the last startup in cluster mode.
+    cluster_disk: Arc<OnceLock<Arc<dyn Disk>>>,
 }
 
 /// The built-in configuration on free ports, with this directory.
@@ -51,9 +58,21 @@ impl TestBroker {
     pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
         let dir = Arc::new(TempDir::new().unwrap());
         let mut config = config(&dir);
+        if cluster::is_mode_of_this_test() {
+            cluster::enable(&mut config);
+        }
         change(&mut config);
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-        let mut broker = Self { runtime, running: None, config, broken: Arc::default(), dir, planted: BTreeSet::new() };
+        let mut broker = Self {
+            runtime,
+            running: None,
+            config,
+            broken: Arc::default(),
+            dir,
+            planted: BTreeSet::new(),
+            back_ends: MemBackEnds::default(),
+            cluster_disk: Arc::default(),
+        };
         broker.start_again(rebuild);
         broker
     }
@@ -66,7 +85,13 @@ impl TestBroker {
         self.broken = Arc::clone(&broken);
         let mut parts = Dependencies::real(&self.config);
         parts.on_broken = Box::new(move |_| broken.store(true, Ordering::Release));
+        parts.back_ends = Some(self.back_ends.connect());
         rebuild(&mut parts);
+        if self.config.cluster.is_enabled {
+            self.cluster_disk = Arc::default();
+            let (kept, wrap) = (Arc::clone(&self.cluster_disk), parts.wrap_disk);
+            parts.wrap_disk = Box::new(move |disk| wrap(Arc::clone(kept.get_or_init(|| disk))));
+        }
         let started = self.runtime.block_on(start(self.config.clone(), parts));
         self.running = Some(started.unwrap_or_else(|error| panic!("the broker does not start: {error}")));
     }
@@ -94,7 +119,14 @@ impl TestBroker {
 
     /// Changes the configuration for the next startup.
     pub(crate) fn reconfigure(&mut self, change: impl FnOnce(&mut Config)) {
+        let cluster = self.config.cluster.clone();
         change(&mut self.config);
+        self.config.cluster = cluster;
+    }
+
+    /// The logs' files, wherever they are stored.
+    pub(crate) fn disk(&self) -> Arc<dyn Disk> {
+        self.cluster_disk.get().cloned().unwrap_or_else(|| Arc::new(OsDisk::new(&self.config.data_dir).unwrap()))
     }
 
     /// The parent of the broker's `data` directory.

@@ -4,7 +4,7 @@ use oncelog::config::DeclaredTopic;
 use oncelog::engine::SortedMap;
 use oncelog::server::{Dependencies, start};
 
-use crate::broker::{TestBroker, config};
+use crate::broker::TestBroker;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 
@@ -70,10 +70,10 @@ fn a_declaration_that_cannot_be_stops_the_start() {
         (declared("held.name", None, &[("retention.ms", "soon")]), "Invalid value soon"),
         (declared("__consumer_offsets", None, &[]), "reserved"),
     ] {
-        let mut own = config(broker.dir());
+        let mut own = broker.config().clone();
         own.create_topics = vec![declared("good", None, &[]), wrong];
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-        let parts = Dependencies::real(&own);
+        let parts = Dependencies { back_ends: Some(broker.back_ends.connect()), ..Dependencies::real(&own) };
         let error = runtime.block_on(start(own, parts)).map(|_| "started").unwrap_err().to_string();
         assert!(error.starts_with("create_topics ") && error.contains(said), "{error}");
     }

@@ -11,6 +11,7 @@ mod backup;
 mod bad_batches;
 mod cases;
 mod client_metrics;
+mod cluster;
 mod commands;
 mod compaction;
 mod compression;

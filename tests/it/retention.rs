@@ -51,8 +51,7 @@ fn latest(client: &mut Client, topic: &str, isolation: Isolation) -> i64 {
 }
 
 pub(crate) fn names(broker: &TestBroker, dir: &str, end: &str) -> Vec<String> {
-    let Ok(entries) = std::fs::read_dir(broker.config().data_dir.join(dir)) else { return Vec::new() };
-    let mut names: Vec<String> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    let mut names = broker.disk().list(Path::new(dir)).unwrap_or_default();
     names.retain(|name| name.ends_with(end));
     names.sort_unstable();
     names
@@ -332,7 +331,6 @@ fn topics_are_deleted_while_their_segments_go() {
     broker.stop();
     broker.start_again(|_| {});
     assert!(!broker.is_broken());
-    let left: Vec<_> =
-        std::fs::read_dir(&broker.config().data_dir).unwrap().map(|entry| entry.unwrap().path()).collect();
-    assert!(!left.iter().any(|path| path.is_dir() && Path::new(path) != broker.config().data_dir), "C-76: {left:?}");
+    let (disk, left) = (broker.disk(), names(&broker, "", ""));
+    assert!(!left.iter().any(|name| disk.list(Path::new(name)).is_ok()), "C-76: {left:?}");
 }

@@ -71,14 +71,15 @@ pub(super) async fn count(
     total
 }
 
-/// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up.
+/// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up. A partition whose
+/// records must be downloaded first gets none and no error, and the flag tells whether there was one.
 pub(super) async fn read(
     ctx: &Ctx,
     call: &Call,
     targets: &[FetchTarget],
     states: Vec<TargetState>,
     limits: &FetchLimits,
-) -> Vec<FetchData> {
+) -> (Vec<FetchData>, bool) {
     let bytes_needed = bytes_needed(targets, &states, limits);
     let mut reserved = match bytes_needed {
         0 => None,
@@ -86,13 +87,16 @@ pub(super) async fn read(
     };
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
-    let mut since_yield = 0_usize;
+    let (mut since_yield, mut awaits_download) = (0_usize, false);
     for (target, state) in targets.iter().zip(states) {
         let one = match (target, state, &mut reserved) {
             (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() => {
                 let allowance = remaining.allowance(open.max_bytes);
                 let one = TargetReader { ctx, call, open, reserved }.serve(state, allowance).await;
-                one.unwrap_or_else(FetchData::Refused)
+                awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));
+                one.unwrap_or_else(
+                    |why| if why == Refusal::RequestTimedOut { empty(state) } else { FetchData::Refused(why) },
+                )
             }
             (_, state, _) => empty(state),
         };
@@ -105,7 +109,7 @@ pub(super) async fn read(
             tokio::task::yield_now().await;
         }
     }
-    served
+    (served, awaits_download)
 }
 
 /// Sums the limits of the partitions that have records, up to `max_bytes`. If any has, the sum is at least 1 (F-725).

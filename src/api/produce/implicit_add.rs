@@ -34,7 +34,7 @@ pub(super) async fn add(ctx: &Ctx, call: &Call, validated: &mut [Validated]) {
         return;
     };
     let addition = Addition::of_parts(validated.iter().filter_map(transactional).map(|(part, _)| part));
-    let Err(refusal) = ctx.broker.add_to_txn(id, producer, addition, call.client()).await else { return };
+    let Err(refusal) = ctx.broker.add(id, producer, addition, call.client(), true).await else { return };
     for one in validated {
         let Some((part, batch)) = transactional(one) else { continue };
         if codes::is_retriable(call.code(refusal)) {

@@ -13,10 +13,10 @@ use clap::{ArgAction, Args};
 use tokio::time::{Instant, timeout_at};
 
 use crate::cli::broker::run_to_end;
-use crate::cli::{Credentials, values};
+use crate::cli::{Credentials, cluster, values};
 use crate::client::Bootstrap;
-use crate::config::HostPort;
-use report::Report;
+use crate::config::{Cluster, HostPort};
+pub(in crate::cli) use report::Report;
 
 /// The part of the timeout that is reserved for deleting the trial's topic and group.
 const CLEANUP_TIME: Duration = Duration::from_secs(3);
@@ -47,10 +47,12 @@ pub enum DoctorError {
     Output(#[from] io::Error),
 }
 
-/// Runs the checks and writes the report. Returns the first problem as the error.
-pub fn run(flags: &Doctor, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
+/// Runs the checks and writes the report. Returns the first problem as the error. If the settings at hand are those
+/// of a `cluster`, its database and bucket come first.
+pub fn run(flags: &Doctor, cluster: Option<&Cluster>, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DoctorError::Problem)?;
     let mut report = Report::new(out);
+    cluster.into_iter().filter(|cluster| cluster.is_enabled).for_each(|cluster| cluster::check(cluster, &mut report));
     run_to_end(pin!(check(flags, bootstrap, &mut report)))?;
     report.finish()
 }

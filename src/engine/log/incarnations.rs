@@ -51,6 +51,13 @@ impl Incarnations {
         Self { this: next_incarnation(before, wall_ms), earlier: earlier.into() }
     }
 
+    /// Like [`begin`](Self::begin), but never keeps the number. Another broker can take over within the same second, and
+    /// the leader before it may still be running.
+    pub fn take_over(earlier: Vec<Range>, before: Option<i32>, wall_ms: i64) -> Self {
+        let begun = Self::begin(earlier, before, wall_ms);
+        Self { this: before.map_or(begun.this, |before| begun.this.max(before.saturating_add(1))), ..begun }
+    }
+
     pub fn current(&self) -> i32 {
         self.this
     }

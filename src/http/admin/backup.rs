@@ -204,6 +204,9 @@ fn backup_error(why: BackupRefusal) -> ApiError {
             "this backup is over: the broker has restarted, ran out of disk space, or received no renewal for 30 s",
         ),
         BackupRefusal::Unreadable(why) => ApiError::unavailable(format!("{why}; a backup would lack this partition")),
+        BackupRefusal::Cluster => ApiError::conflict(
+            "a broker in cluster mode has no files to copy: the checkpoints in its bucket are the backup, and `oncelog cluster restore` starts from one",
+        ),
         BackupRefusal::Stopping => ApiError::unavailable(SHUTTING_DOWN),
     }
 }

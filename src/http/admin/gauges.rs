@@ -11,6 +11,8 @@ use crate::runtime::partition::published::{Availability, Published};
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;
 
+const STATE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The totals from one pass over all partitions.
 #[derive(Default)]
 struct PartitionTotals {
@@ -26,6 +28,18 @@ impl Ops {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());
         }
         self.set_partition_gauges();
+        // The coordinator answers only after a group is confirmed, and a scrape must work while the database is away.
+        match self.broker.leadership() {
+            Some(leadership) if leadership.is_cut_off() => self.broker.metrics().hide_state(),
+            Some(_) if tokio::time::timeout(STATE_TIMEOUT, self.set_state_gauges()).await.is_err() => {
+                self.broker.metrics().hide_state()
+            }
+            Some(_) => {}
+            None => self.set_state_gauges().await,
+        }
+    }
+
+    async fn set_state_gauges(&self) {
         let Ok(gauges) = self.broker.gauges().await else { return };
         self.set_coordinator_gauges(&gauges);
         if self.set_lag_gauges().await {

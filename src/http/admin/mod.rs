@@ -36,7 +36,7 @@ const MAX_CONNECTIONS: usize = 64;
 #[derive(Clone)]
 pub(crate) enum State {
     Running(Arc<Ops>),
-    /// There is no broker until its data directory is back.
+    /// There is no broker until its data directory is back, or until it leads its cluster.
     Waiting {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,

@@ -23,6 +23,7 @@ impl Coordinator {
             Command::Add { id, producer, addition, .. } => {
                 self.add_to_txn(to, command, TxnClaim { id, producer: *producer }, addition, now, effects);
             }
+            Command::Confirm => effects.reply(to, Reply::Done),
             Command::Verify { id, producer, part } => {
                 self.verify_partition(to, TxnClaim { id, producer: *producer }, *part, now, effects);
             }

@@ -13,19 +13,39 @@ use crate::engine::txn::end::{EndCause, EndCheck, Resolution};
 use crate::engine::{Now, ReplyTo};
 use crate::runtime::messages::{Command, StageOffsets};
 
-impl Step {
-    /// Whether an EndTxn of this producer may be handled before this step, which has arrived earlier. A producer's own
-    /// requests keep their order: an addition that it has given up must not follow its abort, or it would begin a
-    /// transaction that nobody ends.
-    fn may_follow_end_of(&self, ending: i64) -> bool {
-        let Self::Request(_, command) = self else { return matches!(self, Self::Decide(_)) };
-        matches!(&**command, Command::Heartbeat(..))
-            || matches!(
-                &**command,
-                Command::Add { producer, .. }
-                | Command::StageOffsets(StageOffsets { producer, .. })
-                | Command::EndTxn { producer, .. } if producer.id != ending
-            )
+/// What the steps of a turn so far mean for an EndTxn that has arrived after them. Each step is looked at once.
+#[derive(Default)]
+pub(super) struct EarlierSteps {
+    seen: usize,
+    /// Whether a step can change the result of any EndTxn.
+    has_other: bool,
+    /// A bit for the id of each producer with a step, modulo 1,024. A shared bit only sends a request the usual way.
+    producers: [u64; 16],
+}
+
+impl EarlierSteps {
+    /// Whether an EndTxn of this producer may be handled before all `steps`. A producer's own requests keep their order: an
+    /// addition that it has given up must not follow its abort, or it would begin a transaction that nobody ends.
+    fn allow_end_of(&mut self, ending: i64, steps: &[Step]) -> bool {
+        for step in steps.iter().skip(std::mem::replace(&mut self.seen, steps.len())) {
+            let Step::Request(_, command) = step else {
+                self.has_other |= !matches!(step, Step::Decide(_));
+                continue;
+            };
+            if let Command::Add { producer, .. }
+            | Command::StageOffsets(StageOffsets { producer, .. })
+            | Command::EndTxn { producer, .. } = &**command
+            {
+                self.word(producer.id).into_iter().for_each(|word| *word |= 1 << (producer.id & 63));
+            } else {
+                self.has_other |= !matches!(&**command, Command::Heartbeat(..) | Command::Confirm);
+            }
+        }
+        !self.has_other && self.word(ending).is_some_and(|word| *word & 1 << (ending & 63) == 0)
+    }
+
+    fn word(&mut self, producer_id: i64) -> Option<&mut u64> {
+        self.producers.get_mut(usize::try_from(producer_id >> 6 & 15).ok()?)
     }
 }
 
@@ -35,11 +55,11 @@ impl Coordinator {
         &self,
         to: ReplyTo,
         command: &Arc<Command>,
-        earlier: &[Step],
+        (steps, earlier): (&[Step], &mut EarlierSteps),
         now: Now,
     ) -> Option<SealRound> {
         let Command::EndTxn { ref id, producer, outcome, protocol, .. } = **command else { return None };
-        let is_first = earlier.iter().all(|step| step.may_follow_end_of(producer.id));
+        let is_first = earlier.allow_end_of(producer.id, steps);
         if !is_first || self.stopping || self.state.deadline_mono_ms().is_some_and(|at| at <= now.mono_ms) {
             return None;
         }

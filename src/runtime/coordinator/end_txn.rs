@@ -419,8 +419,13 @@ impl Coordinator {
                 (false, _) => turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Request(to, command))),
             }
         }
-        if decision_id.is_none() {
-            turn.at_once.extend(self.retry_waiting(id));
+        match decision_id {
+            None => turn.at_once.extend(self.retry_waiting(id)),
+            Some(decision_id) if self.settings.config.cluster.is_enabled && !is_in(Bug::CompletedBeforeConfirmed) => {
+                self.unconfirmed.insert(decision_id);
+                turn.held.push(Outgoing::Coordinator(CoordinatorMessage::Confirmed(decision_id)));
+            }
+            Some(_) => {}
         }
         if let (Some(faults), Some(decision_id), Outcome::Commit) = (&self.faults, decision_id, outcome)
             && let Some(until_mono_ms) = faults.hold_markers(id, decision_id, now)
@@ -566,7 +571,8 @@ impl Coordinator {
             let completed = self.state.complete_if_ready(decision_id, now);
             if completed {
                 self.events.emit(&Event::Completed { decision_id, now });
-                self.reply_to_waiting(&id, outcome, turn, steps);
+                let outbox = if self.unconfirmed.contains(&decision_id) { &mut turn.held } else { &mut turn.at_once };
+                self.reply_to_waiting(&id, outcome, outbox, steps);
             }
             // A deferred marker may never be written, so traces and the history do not wait for it.
             if all_synced || completed && self.is_deferred(decision_id) {
@@ -593,7 +599,7 @@ impl Coordinator {
         &mut self,
         id: &TransactionalId,
         outcome: Outcome,
-        turn: &mut CoordinatorTurn,
+        outbox: &mut Vec<Outgoing>,
         steps: &mut Vec<Step>,
     ) {
         for waiting in self.waiting.remove(id).unwrap_or_default() {
@@ -605,7 +611,7 @@ impl Coordinator {
                         // The id's producer cannot change while its markers are pending.
                         success(&command, || self.producer_of(id))
                     };
-                    turn.at_once.push(Outgoing::Reply(waiting.to, reply));
+                    outbox.push(Outgoing::Reply(waiting.to, reply));
                 }
                 OnCompletion::Succeed { command, .. } | OnCompletion::Retry(command) => {
                     steps.push(Step::Request(waiting.to, command))

@@ -57,9 +57,12 @@ struct Messages {
 /// commit.
 fn is_light(message: &CoordinatorMessage) -> bool {
     let CoordinatorMessage::Request(_, command) = message else {
-        return matches!(message, CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..));
+        return matches!(
+            message,
+            CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..) | CoordinatorMessage::Confirmed(_)
+        );
     };
-    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..))
+    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm)
         || matches!(&**command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
         || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
 }

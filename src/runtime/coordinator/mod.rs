@@ -17,6 +17,7 @@
 //! - The success reply to an EndTxn whose markers are on disk.
 //!
 //! The reply to a Heartbeat is held only for the commits that can matter to a group, which those of transactions cannot.
+//! In cluster mode the replies to additions and to Heartbeats are held like all others.
 
 pub(super) mod admin;
 mod dispatch;
@@ -49,6 +50,7 @@ use crate::runtime::faults::Faults;
 use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
+use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
 use end_txn::Ending;
 use waiting::WaitingRequest;
@@ -113,6 +115,8 @@ pub struct Coordinator {
     /// The written markers whose retirement is not stored yet.
     retiring: Vec<(PartitionId, u64)>,
     waiting: SortedMap<TransactionalId, SmallVec<[WaitingRequest; 1]>>,
+    /// In cluster mode, the decisions that may not be confirmed yet. A partition that writes no marker reports without a group.
+    unconfirmed: SortedSet<u64>,
     /// The decisions with marker reports that `complete_decisions` has not checked yet.
     progressed: Vec<u64>,
     /// The decisions whose markers are all on disk. Their rows are removed with a later commit.
@@ -214,6 +218,7 @@ impl Coordinator {
             rounds: 0,
             first_unflushed: SortedSet::new(),
             waiting: SortedMap::new(),
+            unconfirmed: SortedSet::new(),
             progressed: Vec::new(),
             completed: Vec::new(),
             remove_by_mono_ms: None,
@@ -240,8 +245,9 @@ impl Coordinator {
         let mut steps = Vec::with_capacity(messages.len() + self.completed.len());
         // An ordinary request leads to a reply and messages for two partitions. Growing the list would cost more.
         turn.at_once.reserve_exact(3 * messages.len());
+        let mut earlier = EarlierSteps::default();
         for message in messages {
-            self.accept(message, now, try_seal, &mut turn, &mut steps);
+            self.accept(message, now, try_seal, &mut turn, (&mut steps, &mut earlier));
         }
         // A request that arrives after shutdown has begun must not be left waiting either.
         if self.stopping && steps.iter().any(|step| matches!(step, Step::Request(..))) {
@@ -329,10 +335,10 @@ impl Coordinator {
         now: Now,
         try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
-        steps: &mut Vec<Step>,
+        (steps, earlier): (&mut Vec<Step>, &mut EarlierSteps),
     ) {
         match message {
-            CoordinatorMessage::Request(to, command) => match self.early_end(to, &command, steps, now) {
+            CoordinatorMessage::Request(to, command) => match self.early_end(to, &command, (steps, earlier), now) {
                 Some(end) => steps.extend(self.seal_early(end, now, try_seal, turn)),
                 None => steps.push(Step::Request(to, command)),
             },
@@ -352,6 +358,7 @@ impl Coordinator {
             }
             CoordinatorMessage::MoveLogStart(moved) => steps.push(Step::MoveLogStart(moved)),
             CoordinatorMessage::FirstFlushed(parts) => self.first_unflushed.retain(|part| !parts.contains(part)),
+            CoordinatorMessage::Confirmed(decision_id) => drop(self.unconfirmed.remove(&decision_id)),
             CoordinatorMessage::Wake => {}
             CoordinatorMessage::SpaceAvailable => self.disk_full = None,
             CoordinatorMessage::PrepareStop | CoordinatorMessage::Stop => {

@@ -14,6 +14,7 @@ use crate::engine::txn::end::EndCause;
 use crate::engine::txn::init::{InitRequest, check_timeout};
 use crate::engine::txn::{Addition, Txn, TxnClaim};
 use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use crate::known_bugs::{Bug, is_in};
 use crate::metrics::FencingReason;
 use crate::runtime::events::Event;
 use crate::runtime::fencing::Fencing;
@@ -84,7 +85,12 @@ impl Coordinator {
                 for part in granted.parts.iter().filter(|part| self.may_grant(**part)) {
                     outbox.push(grant(claimed, granted.number, granted.started_wall_ms, *part));
                 }
-                outbox.push(Outgoing::Reply(to, Reply::Done));
+                // A cluster's cache does not survive a kill, so there the client waits until the row is confirmed.
+                let is_held = self.settings.config.cluster.is_enabled
+                    && matches!(**command, Command::Add { is_implicit: false, .. })
+                    && !is_in(Bug::AdditionNotConfirmed);
+                if is_held || waits { &mut effects.held } else { &mut effects.at_once }
+                    .push(Outgoing::Reply(to, Reply::Done));
                 if !granted.first_ever.is_empty() {
                     effects.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(granted.first_ever)));
                 }
@@ -269,6 +275,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::StageOffsets(StageOffsets { client, .. }) => client.as_ref(),
         Command::Reconnected { client, .. } => Some(client),
         Command::Verify { .. }
+        | Command::Confirm
         | Command::WriteMarkers { .. }
         | Command::AbortTxn { .. }
         | Command::Fault(_)

@@ -27,6 +27,7 @@ use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
 use crate::store::StoreError;
+use crate::store::cluster::{ClusterDisk, ClusterRows};
 use crate::store::disk::Disk;
 use crate::store::journal::{self, Journal, JournaledRows, OpenedJournal};
 use crate::store::log::remove_leftovers;
@@ -47,6 +48,8 @@ pub(crate) struct HarnessOptions {
     pub(crate) segment_bytes: u32,
     pub(crate) checkpoint_bytes: u64,
     pub(crate) limits: SpaceLimits,
+    /// It follows from the harness's [`Db`].
+    pub(crate) is_cluster: bool,
 }
 
 impl Default for HarnessOptions {
@@ -59,6 +62,7 @@ impl Default for HarnessOptions {
             segment_bytes: 1 << 20,
             checkpoint_bytes: CHECKPOINT_BYTES,
             limits: SpaceLimits::OFF,
+            is_cluster: false,
         }
     }
 }
@@ -83,6 +87,7 @@ impl Harness {
 
     /// A harness that starts from what is on a disk.
     pub(crate) fn on_disk(options: HarnessOptions, db: Db, disk: MemDisk) -> Self {
+        let options = HarnessOptions { is_cluster: matches!(db, Db::Cluster { .. }), ..options };
         let mut harness = Self {
             now: Now { mono_ms: 0, wall_ms: 1_700_000_000_000 },
             options,
@@ -130,19 +135,36 @@ impl Harness {
         self.lost_power();
     }
 
+    /// The disk of the partitions.
+    pub(crate) fn log_disk(&self) -> Arc<dyn Disk> {
+        let Db::Cluster { writer: Some(writer), .. } = &self.db else { return Arc::new(self.disk.clone()) };
+        Arc::new(ClusterDisk::new(Arc::clone(writer)))
+    }
+
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
+        if let Db::Cluster { take_over, writer } = &mut self.db {
+            let (leader, cache) = take_over(self.now);
+            (*writer, self.disk) = (Some(leader), cache);
+        }
         if self.unrecorded_failure.is_some() {
             this_boot::forget(&self.disk)?;
             self.unrecorded_failure = None;
         }
-        let space = Arc::new(Space::new(Arc::new(self.disk.clone()), self.options.limits));
+        let disk = self.log_disk();
+        let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
         let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;
         let (starts, clean) = (boot.starts, boot.clean);
         self.incarnation = starts.current();
         let settings = coordinator_settings(&self.options, self.incarnation);
         let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now);
-        let (disk, durability) = (Arc::new(self.disk.clone()), self.options.durability);
-        let storage = CommitStorage { disk, space, flush_rows: self.rows_flusher(), durability };
+        let (durability, is_replicated) = (self.options.durability, self.options.is_cluster);
+        let storage = CommitStorage {
+            disk: Arc::clone(&disk),
+            space,
+            flush_rows: self.rows_flusher(),
+            durability,
+            is_replicated,
+        };
         self.part_settings = PartitionSettings { this_boot, ..settings_with(&self.options, &starts, journal, storage) };
         self.catalog = Arc::clone(coordinator.stored_catalog());
         let dirs = |topic: &Arc<Topic>| {
@@ -150,9 +172,9 @@ impl Harness {
             (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
         };
         let known: SortedMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
-        remove_leftovers(&self.disk, &starts, &known)?;
+        remove_leftovers(&*disk, &starts, &known)?;
         let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
-        let (disk, options, catalog) = (self.disk.clone(), self.options, Arc::clone(&self.catalog));
+        let (options, catalog) = (self.options, Arc::clone(&self.catalog));
         let of = |_: PartitionId, row: &PartitionRow| {
             source(&disk, &options, &catalog, row).map(|source| PartitionSource { clean, ..source })
         };
@@ -169,6 +191,7 @@ impl Harness {
             store.commit(coordinator.rows())?;
             self.sync_rows()?;
         }
+        self.commits().confirm_sent()?;
         coordinator.commit();
         self.part_settings.this_boot.record_reconciled()?;
         self.written = store.written();
@@ -210,6 +233,10 @@ impl Harness {
                 let started = replay(&mut meta)?;
                 (Buggy::or_sound(Box::new(meta)), started, boot)
             }
+            Db::Cluster { writer, .. } => {
+                let (store, rows, starts) = ClusterRows::open(writer.as_ref().expect("a leader"))?;
+                (Box::new(store), OpenedJournal::without_files(rows), Boot { starts, clean: false, ..boot })
+            }
         })
     }
 
@@ -228,7 +255,7 @@ impl Harness {
         let wal = match &self.db {
             Db::Fake(db) => {
                 let db = db.clone();
-                return Box::new(move || {
+                return Arc::new(move || {
                     db.flush();
                     Ok(())
                 });
@@ -236,15 +263,20 @@ impl Harness {
             #[cfg(test)]
             Db::Real { wal, .. } => wal.clone(),
             Db::Simulated { wal, .. } => wal.clone().expect("an open store"),
+            Db::Cluster { writer, .. } => {
+                let writer = writer.clone().expect("a leader");
+                return Arc::new(move || writer.confirm());
+            }
         };
-        Box::new(move || wal.sync())
+        Arc::new(move || wal.sync())
     }
 
     /// Shuts down as the server does: releases waiting requests, closes the logs and marks the store clean.
     pub(crate) fn stop(&mut self) {
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::PrepareStop));
         self.run_until_idle();
-        let parts: Vec<PartitionId> = self.parts.keys().copied().collect();
+        // A cluster's leader writes no recovery points.
+        let parts: Vec<PartitionId> = self.parts.keys().copied().filter(|_| !self.options.is_cluster).collect();
         for part in parts {
             if self.parts.get(&part).is_some_and(|entry| !entry.lifecycle.is_unloaded()) {
                 self.deliver(Outgoing::Partition(part, PartitionMessage::Close));
@@ -294,14 +326,14 @@ pub(crate) fn log_config(options: &HarnessOptions, retention: Option<Retention>)
 }
 
 pub(crate) fn source(
-    disk: &MemDisk,
+    disk: &Arc<dyn Disk>,
     options: &HarnessOptions,
     catalog: &Catalog,
     row: &PartitionRow,
 ) -> Option<PartitionSource> {
     let topic = catalog.topic_by_id(row.topic)?;
     Some(PartitionSource {
-        disk: Arc::new(disk.clone()),
+        disk: Arc::clone(disk),
         dir: PathBuf::from(partition_dir(topic.name.as_str(), row.index)),
         topic: Arc::clone(topic),
         row: *row,
@@ -318,7 +350,13 @@ pub(crate) fn source(
 pub(crate) fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     let space = Arc::new(Space::new(Arc::clone(&disk), options.limits));
-    let storage = CommitStorage { disk, space, flush_rows: Box::new(|| Ok(())), durability: options.durability };
+    let storage = CommitStorage {
+        disk,
+        space,
+        flush_rows: Arc::new(|| Ok(())),
+        durability: options.durability,
+        is_replicated: false,
+    };
     settings_with(options, starts, Journal::default(), storage)
 }
 
@@ -352,6 +390,7 @@ thread_local! {
 fn config(options: &HarnessOptions) -> Config {
     let mut config = Config::builtin();
     config.durability = options.durability;
+    config.cluster.is_enabled = options.is_cluster;
     config.transactions.id_expiration_ms = options.id_expiration_ms;
     config.transactions.version = match options.protocol {
         TxnProtocol::Classic => 1,

@@ -28,6 +28,7 @@ use crate::runtime::partition::lifecycle::Lifecycle;
 use crate::runtime::partition::ownerless::reply_gone;
 use crate::runtime::partition::published::{Published, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
+use crate::store::cluster::Writer;
 use crate::store::journal::{Group, Settlement};
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::meta::WalFile;
@@ -50,7 +51,11 @@ pub(crate) enum Db {
     Real { root: Arc<tempfile::TempDir>, wal: WalFile },
     /// SQLite on the simulated disk. `mount` returns the path under which SQLite finds that disk.
     Simulated { mount: fn(&MemDisk) -> PathBuf, wal: Option<WalFile> },
+    /// Cluster mode. Every start is a take-over, which yields the new leader's writer and its cache.
+    Cluster { take_over: TakeOver, writer: Option<Arc<Writer>> },
 }
+
+pub(crate) type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<Writer>, MemDisk)>;
 
 /// A partition with its mailbox and its pending flush.
 pub(crate) struct HarnessPartition {
@@ -65,6 +70,7 @@ pub(crate) struct Harness {
     pub(crate) now: Now,
     pub(crate) options: HarnessOptions,
     pub(crate) incarnation: i32,
+    /// In cluster mode this is the cache; see [`Harness::log_disk`].
     pub(crate) disk: MemDisk,
     pub(crate) db: Db,
     pub(crate) owner: Option<Coordinator>,
@@ -290,7 +296,7 @@ impl Harness {
     pub(crate) fn apply_catalog(&mut self, update: CatalogUpdate) {
         for (part, row) in &update.created {
             let source =
-                build::source(&self.disk, &self.options, &update.catalog, row).expect("its topic is in the news");
+                build::source(&self.log_disk(), &self.options, &update.catalog, row).expect("its topic is in the news");
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.part_settings)));
             self.incarnation = self.incarnation.max(shared.leader_epoch);
             let lifecycle = Lifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
@@ -393,6 +399,7 @@ impl Harness {
             #[cfg(test)]
             Db::Real { root, wal } => Db::Real { root: Arc::clone(root), wal: wal.clone() },
             Db::Simulated { mount, .. } => Db::Simulated { mount: *mount, wal: None },
+            Db::Cluster { take_over, .. } => Db::Cluster { take_over: take_over.clone(), writer: None },
         };
         self.record(|| "restart".to_owned());
         self.start(false);

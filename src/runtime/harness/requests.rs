@@ -74,7 +74,7 @@ impl Harness {
             Db::Fake(db) => db.clone(),
             #[cfg(test)]
             Db::Real { .. } => panic!("this harness writes into SQLite"),
-            Db::Simulated { .. } => panic!("this harness writes into SQLite"),
+            Db::Simulated { .. } | Db::Cluster { .. } => panic!("this harness writes into SQLite"),
         }
     }
 
@@ -86,12 +86,12 @@ impl Harness {
 
     pub(crate) fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
         let addition = Addition::of_parts(parts.iter().copied());
-        self.send(Command::Add { id: id(name), producer, addition, client: None })
+        self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
     pub(crate) fn send_add_group(&mut self, name: &str, producer: Producer, of: &str) -> ReplyTo {
         let addition = Addition::Group(group(of));
-        self.send(Command::Add { id: id(name), producer, addition, client: None })
+        self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
     pub(crate) fn send_stage(

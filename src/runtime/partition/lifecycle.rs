@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::load::{PartitionSource, read_again, salvage};
 use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
 use super::published::{Availability, Published, SharedPartition};
+use super::turn::Phase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{MarkerRequest, PendingRetries};
@@ -18,7 +19,7 @@ use crate::runtime::messages::{CoordinatorMessage, MarkerStatus, Outgoing, Parti
 use crate::store::StoreError;
 use crate::store::error::is_failed_read;
 use crate::store::log::condemn_dir_of;
-use crate::store::log::repair::REPAIR_ADVICE;
+use crate::store::log::repair::repair_advice;
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
 pub struct Lifecycle {
@@ -373,7 +374,8 @@ impl Lifecycle {
                     break;
                 }
             };
-            let mut turn = owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], now)?;
+            let mut turn =
+                owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], Phase::Serving, now)?;
             match turn.damaged {
                 Some(why) => self.quarantine(why, now),
                 None if marker_write(&turn.at_once) == MarkerWrite::Written => {
@@ -478,7 +480,8 @@ impl Lifecycle {
             ..0 => "nothing of it is served".to_owned(),
             end => format!("it is served below offset {end}"),
         };
-        tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}; {REPAIR_ADVICE}");
+        let advice = repair_advice(self.settings.config.cluster.is_enabled);
+        tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}; {advice}");
         self.state = LifecycleState::Damaged(format!("{why}; {readable}"), source);
     }
 

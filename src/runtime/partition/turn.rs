@@ -76,6 +76,13 @@ enum Until {
     Nothing,
 }
 
+/// Whether clients can see what a turn publishes. A cluster's startup confirms once, before it serves any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    Startup,
+    Serving,
+}
+
 impl DeferredSend {
     pub(super) fn until_synced(outgoing: Outgoing) -> Self {
         Self { outgoing, until: Until::Synced }
@@ -129,13 +136,21 @@ impl PartitionOwner {
     }
 
     /// Runs a turn and flushes it at once. Recovery uses this before the partition is served.
-    pub fn turn_to_disk(&mut self, messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
+    pub fn turn_to_disk(
+        &mut self,
+        messages: Vec<PartitionMessage>,
+        phase: Phase,
+        now: Now,
+    ) -> Result<PartitionTurn, StoreError> {
         let mut turn = self.turn(messages, now)?;
         // Even with relaxed durability, a marker must be on disk before its pending row is deleted.
         self.sync_written()?;
         // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
         if let Some(flush) = turn.sync.take() {
             flush.job.run()?;
+            if phase == Phase::Serving {
+                self.settings.commits.confirm_sent()?;
+            }
             publish_flushed(&self.shared, flush.view, &mut turn.at_once);
         }
         Ok(turn)
@@ -259,10 +274,10 @@ impl PartitionOwner {
                     if append.timestamp_type == TimestampType::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
                 let produced = Reply::Produced(Produced { base_offset, append_time_ms, log_start });
-                (
-                    produced,
-                    if append.durable || append.header.is_transactional() { Until::Synced } else { Until::Written },
-                )
+                // What is only written to a cluster's cache does not even survive a kill.
+                let is_durable =
+                    append.durable || append.header.is_transactional() || self.settings.config.cluster.is_enabled;
+                (produced, if is_durable { Until::Synced } else { Until::Written })
             }
             Ok(Admission::Duplicate { base_offset, .. }) => {
                 self.settings.events.metrics().duplicate_batch();

@@ -10,6 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal, Unavailable,
 };
+use super::format::Group;
 use crate::engine::SortedMap;
 use crate::known_bugs::{Bug, is_in};
 
@@ -31,7 +32,11 @@ pub enum JournalFault {
 }
 
 #[derive(Clone, Default)]
-pub struct MemJournal(Arc<Mutex<Database>>);
+pub struct MemJournal {
+    database: Arc<Mutex<Database>>,
+    /// Whether this connection works while the database is away.
+    is_unaffected: bool,
+}
 
 #[derive(Clone, Default)]
 struct Database {
@@ -43,6 +48,15 @@ struct Database {
     faults: VecDeque<JournalFault>,
     late: Vec<(u8, Position, Row)>,
     is_away: bool,
+    /// The last trim: the newest group at that time, the lap of the table, and its rows.
+    last_trim: Option<(i64, i64, SortedMap<i64, Row>)>,
+}
+
+/// Returns a group as it would be with at most `most` of its entries, and how many that are.
+pub fn first_entries(row: &Row, most: usize) -> (Row, usize) {
+    let mut group = Group::decode(row).unwrap_or_default();
+    group.entries.truncate(most);
+    (group.encode(row.at), group.entries.len())
 }
 
 fn unavailable(what: &str) -> Unavailable {
@@ -89,15 +103,18 @@ impl Database {
     }
 
     /// Runs the late appends that are due, and takes this call's fault.
-    fn begin_call(&mut self) -> JournalFault {
+    fn begin_call(&mut self, is_unaffected: bool) -> JournalFault {
         for (calls, after, row) in std::mem::take(&mut self.late) {
             match calls.checked_sub(1) {
                 Some(calls) => self.late.push((calls, after, row)),
                 None => drop(self.append(after, &row)),
             }
         }
-        let fault =
-            if self.is_away { JournalFault::Refused } else { self.faults.pop_front().unwrap_or(JournalFault::Pass) };
+        let fault = if self.is_away && !is_unaffected {
+            JournalFault::Refused
+        } else {
+            self.faults.pop_front().unwrap_or(JournalFault::Pass)
+        };
         if fault == JournalFault::FailOver {
             self.keep_up_to(self.replicated);
         }
@@ -108,42 +125,57 @@ impl Database {
 impl MemJournal {
     /// Queues a fault for a later call.
     pub fn inject(&self, fault: JournalFault) {
-        self.0.lock().faults.push_back(fault);
+        self.database.lock().faults.push_back(fault);
     }
 
+    /// Also forgets the appends that are late.
     pub fn clear_faults(&self) {
-        self.0.lock().faults.clear();
+        let mut database = self.database.lock();
+        database.faults.clear();
+        database.late.clear();
     }
 
     /// While the database is away, every call fails.
     pub fn set_away(&self, is_away: bool) {
-        self.0.lock().is_away = is_away;
+        self.database.lock().is_away = is_away;
     }
 
-    /// Promotes the standby, which lacks the unconfirmed groups and the newest `lost` confirmed ones.
+    /// Connects in a way that still works while the database is away for all others.
+    pub fn unaffected(&self) -> super::Connect {
+        let journal = Self { is_unaffected: true, ..self.clone() };
+        Arc::new(move || Box::new(journal.clone()))
+    }
+
+    /// Promotes the standby, which lacks the unconfirmed groups and the newest `lost` confirmed ones, with a trim among them.
     pub fn fail_over(&self, lost: i64) {
-        let mut database = self.0.lock();
+        let mut database = self.database.lock();
         let kept = database.replicated - lost;
         database.keep_up_to(kept);
+        if let Some((_, lap, rows)) = database.last_trim.take_if(|(after, ..)| lost > 0 && kept <= *after) {
+            *database.table(lap) = rows;
+        }
         database.faults.push_front(JournalFault::Refused);
     }
 
     /// Returns an independent database with the same contents and no faults.
     #[must_use]
     pub fn fork(&self) -> Self {
-        Self(Arc::new(Mutex::new(Database { faults: VecDeque::new(), late: Vec::new(), ..self.0.lock().clone() })))
+        let database = Database { faults: VecDeque::new(), late: Vec::new(), ..self.database.lock().clone() };
+        Self { database: Arc::new(Mutex::new(database)), is_unaffected: false }
     }
 
     /// Returns all groups in order. A fork of the chain shows as a number that occurs twice.
     pub fn rows(&self) -> Vec<Row> {
-        let mut rows: Vec<Row> = self.0.lock().rows().cloned().collect();
+        let mut rows: Vec<Row> = self.database.lock().rows().cloned().collect();
         crate::engine::sort_by(&mut rows, |a, b| a.at.cmp(&b.at));
         rows
     }
 
     fn call(&self) -> Result<MutexGuard<'_, Database>, Unavailable> {
-        let mut database = self.0.lock();
-        (database.begin_call() == JournalFault::Pass).then_some(database).ok_or_else(|| unavailable("database"))
+        let mut database = self.database.lock();
+        (database.begin_call(self.is_unaffected) == JournalFault::Pass)
+            .then_some(database)
+            .ok_or_else(|| unavailable("database"))
     }
 }
 
@@ -165,8 +197,8 @@ impl SharedJournal for MemJournal {
     }
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
-        let mut database = self.0.lock();
-        let fault = database.begin_call();
+        let mut database = self.database.lock();
+        let fault = database.begin_call(self.is_unaffected);
         let appended = match fault {
             JournalFault::Pass | JournalFault::AnswerLost | JournalFault::Unconfirmed => database.append(after, row),
             JournalFault::Late(calls) => {
@@ -208,7 +240,8 @@ impl SharedJournal for MemJournal {
         let table = database.table(at.lap + 1);
         let trims = is_current && (table.values().all(|row| row.at.lap < at.lap) || is_in(Bug::TrimOfLiveTable));
         if trims {
-            table.clear();
+            let rows = std::mem::take(table);
+            database.last_trim = Some((database.replicated, at.lap + 1, rows));
         }
         Ok(trims)
     }

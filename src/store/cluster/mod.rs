@@ -1,4 +1,102 @@
-//! Cluster mode.
+//! Cluster mode: the broker's files and rows live in a database and a bucket, and the local disk is only a cache.
+//!
+//! Every change to a partition's files, and every commit of the coordinator, is an *entry* of one journal in the database.
+//! Every prefix of that journal is a state that a power cut could leave, so a take-over is ordinary recovery.
+//!
+//! | Files | Job |
+//! |---|---|
+//! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
+//! | `format`, `manifest` | The encodings of groups and of checkpoints |
+//! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
+//! | `cache`, `downloads`, `eviction` | The bytes on the local disk |
+//! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
+//! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
+//! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
+//!
+//! Nothing here starts a thread, except for parallel uploads. `runtime/cluster` says when each step is due.
 
 pub mod backend;
+mod bucket;
+mod cache;
+mod chain;
+mod checkpoint;
+mod directory;
+mod disk;
+mod downloads;
+mod eviction;
+mod follower;
+mod format;
+mod garbage;
+mod manifest;
+pub mod members;
 pub mod memory;
+mod mirror;
+mod node;
+mod packing;
+mod restore;
+mod rows;
+mod spans;
+mod writer;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+pub use bucket::{Bucket, BucketUsage};
+pub use checkpoint::{Checkpoint, Finished};
+pub use disk::ClusterDisk;
+pub use follower::{Claimed, Follower, Polled};
+pub use format::{FORMAT, Retained};
+pub use garbage::Collected;
+pub use mirror::{Counts, Mirror};
+pub use restore::{RestoreRequest, Restored, restore};
+pub use rows::ClusterRows;
+pub use writer::{Writer, is_deposed};
+
+use crate::engine::Now;
+use crate::store::disk::Disk;
+use backend::{Objects, SharedJournal};
+
+/// Tests and the simulator use sizes with which a short run crosses every limit.
+const IS_SMALL: bool = cfg!(any(test, simulator));
+
+/// The time, as the caller knows it.
+pub trait Timing: Send + Sync {
+    fn now(&self) -> Now;
+    /// Waits before a retry.
+    fn pause(&self, ms: u64);
+}
+
+/// Opens another connection to the database.
+pub type Connect = Arc<dyn Fn() -> Box<dyn SharedJournal> + Send + Sync>;
+
+/// Everything that one process needs to take part in a cluster.
+#[derive(Clone)]
+pub struct Setup {
+    pub connect: Connect,
+    pub objects: Arc<dyn Objects>,
+    /// The cache's folder, which must be empty.
+    pub cache: Arc<dyn Disk>,
+    /// The path under which SQLite finds that folder.
+    pub cache_root: PathBuf,
+    pub timing: Arc<dyn Timing>,
+    pub node: i32,
+    /// A random number above 0 that no other process has.
+    pub writer: i64,
+    /// The id of the cluster if this process is the one to create it.
+    pub fresh_id: String,
+    pub limits: Limits,
+    /// Whether threads run [`Mirror::run_downloads`]. Otherwise each read downloads for itself.
+    pub has_download_threads: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    pub cache_bytes: u64,
+    pub journal_bytes: u64,
+    /// The memory for copies of the newest groups.
+    pub copies_bytes: usize,
+    pub history_ms: i64,
+}
+
+#[cfg(test)]
+mod tests;

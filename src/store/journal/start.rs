@@ -42,6 +42,13 @@ pub struct OpenedJournal {
     pub this_boot: Arc<ThisBoot>,
 }
 
+impl OpenedJournal {
+    /// The state of a cluster's new leader, which has nothing to replay.
+    pub fn without_files(rows: LoadedRows) -> Self {
+        Self { journal: Journal::default(), rows, logs: SortedMap::new(), this_boot: Arc::default() }
+    }
+}
+
 /// Replays the old journal and opens a new one of up to `bytes`. With 0 bytes it has no files. `id` must be new, and
 /// clients must not be able to guess it.
 ///

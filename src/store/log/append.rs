@@ -14,9 +14,9 @@ use crate::engine::partition::Aborted;
 use crate::engine::{Offset, batch};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::log::segment::{LogDir, Segment, path_text};
+use crate::store::log::segment::{Handle, LogDir, Segment, path_text};
 use crate::store::log::window::as_u64;
-use crate::store::log::{FileState, Log, LogPosition};
+use crate::store::log::{FileState, Log, LogPosition, ReadMode};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
@@ -293,6 +293,13 @@ impl SyncJob {
     pub fn run(&self) -> Result<(), StoreError> {
         self.segment.sync_if_open()?;
         self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), LogDir::sync_dir)
+    }
+
+    /// In cluster mode, sends the job's bytes without waiting. If it returns false, the job must be [run](Self::run), which
+    /// also reports any error.
+    pub fn send(&self) -> bool {
+        let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return false };
+        file.send(self.end.pos).is_ok_and(|is_sent| is_sent)
     }
 
     /// The offset below which the log is durable when this job is done.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use crate::engine::Offset;
+use crate::engine::log::segments::FileKind;
 use crate::store::StoreError;
 use crate::store::log::open::LogFacts;
 use crate::store::log::recover::{ends_at, starting_point};
@@ -29,7 +30,7 @@ pub(super) fn check_sealed(
     };
     let ends = segments.iter().skip(1).map(|next| Some(next.base)).chain([trusted]);
     for (segment, end) in segments.iter().zip(ends).take(unscanned) {
-        let Some(end) = end else { continue };
+        let Some(end) = end.filter(|_| !is_vouched_for(segment)) else { continue };
         let was_open = segment.is_open();
         check_end(segment, end)?;
         if !was_open && segment.base < segments.last().map_or(0, |last| last.base) {
@@ -38,6 +39,12 @@ pub(super) fn check_sealed(
         }
     }
     Ok(())
+}
+
+/// A disk with checksums loses nothing unnoticed, and there the check would download from every segment.
+fn is_vouched_for(segment: &Segment) -> bool {
+    let has = |kind| segment.disk().exists(&segment.location.path(segment.base, kind)).is_ok_and(|exists| exists);
+    segment.disk().is_replicated() && has(FileKind::OffsetIndex) && has(FileKind::TimeIndex)
 }
 
 /// Checks that a segment's batches end exactly at `end`.

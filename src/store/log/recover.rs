@@ -111,14 +111,15 @@ fn open_uncached(
     let file = segment.file()?;
     let failed = |error: io::Error| StoreError::from_read(&path_text(&segment.path()), &error);
     let size = file.size().map_err(failed)?;
-    let source = match drop_cache(&file).map_err(failed)? {
-        Eviction::Dropped => file,
-        Eviction::Bypassed(past) => past,
-        Eviction::Cached => {
-            recovered.cache_kept = true;
-            file
-        }
-    };
+    let source =
+        match if segment.disk().is_replicated() { Eviction::Dropped } else { drop_cache(&file).map_err(failed)? } {
+            Eviction::Dropped => file,
+            Eviction::Bypassed(past) => past,
+            Eviction::Cached => {
+                recovered.cache_kept = true;
+                file
+            }
+        };
     if size < synced_pos {
         return Err(segment.damaged(size, &format!("the file ends before its synced position {synced_pos}")));
     }
@@ -251,7 +252,8 @@ fn resolve_tail(
             Err(segment.damaged(end.pos, &format!("{flaw}, though the log had reached offset {proven_end}")))
         }
         Verdict::TornTail | Verdict::Hole => {
-            let kept = keep_torn(segment, window, end.pos)?;
+            // With checksums a torn tail cannot be damage, and every take-over during a large append leaves one.
+            let kept = if segment.disk().is_replicated() { None } else { keep_torn(segment, window, end.pos)? };
             let bytes = window.end().saturating_sub(end.pos);
             let path = segment.path();
             let file = segment.file()?;

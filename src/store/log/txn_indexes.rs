@@ -126,13 +126,15 @@ fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
 
 fn is_plausible(segment: &Arc<Segment>, counted: Counted, end: Offset) -> Result<bool, StoreError> {
     let (mut summed, mut suspects, mut is_unchanged) = (Summed::new(), Vec::new(), true);
+    // On a disk with checksums, a counted entry cannot belong to another version of its segment.
+    let first_suspect = counted.entries + u64::from(segment.disk().is_replicated());
     let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
     let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
         summed.add(entry);
         if summed.count == counted.entries {
             is_unchanged = counted.sum.is_none_or(|sum| sum == summed.sum());
         }
-        if summed.count >= counted.entries && entry.last_offset < end {
+        if summed.count >= first_suspect && entry.last_offset < end {
             suspects.push(entry);
         }
         true

@@ -169,7 +169,7 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
     Ok((db, Boot { cache, ..boot }, checksum))
 }
 
-fn open_file(path: &Path) -> Result<Connection, rusqlite::Error> {
+pub(super) fn open_file(path: &Path) -> Result<Connection, rusqlite::Error> {
     let db = Connection::open(path)?;
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
@@ -255,9 +255,7 @@ fn begin(
     };
     let mut checksum = expected(stored, notes.as_ref(), clean);
     let starts = checksum.change_tables(&transaction, &[SCHEMA, "boot", "start"], || {
-        let tables = [STARTS, CLIENTS, MEMBERS, SHARES, recent::TABLE];
-        tables.into_iter().try_for_each(|table| transaction.execute_batch(table))?;
-        Checksum::create_table(&transaction)?;
+        create_tables(&transaction)?;
         let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
         store(&transaction, &starts, &cluster_id)?;
         copied::record_birth(&transaction, starts.current(), file, disk).map(|()| starts)
@@ -284,7 +282,13 @@ pub(super) fn expected(stored: Option<Checksum>, notes: Option<&BootNotes>, clea
     checksum
 }
 
-fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {
+/// Creates the tables that are no migration, if they are missing.
+pub(super) fn create_tables(db: &Connection) -> Result<(), rusqlite::Error> {
+    [STARTS, CLIENTS, MEMBERS, SHARES, recent::TABLE].into_iter().try_for_each(|table| db.execute_batch(table))?;
+    Checksum::create_table(db)
+}
+
+pub(super) fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {
     let mut rows = db.prepare("SELECT first, last FROM start ORDER BY first")?;
     let ranges = rows.query_map([], |row| Ok(Range { first: row.get(0)?, last: row.get(1)? }))?;
     ranges.collect()
@@ -303,13 +307,10 @@ fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(),
     Ok(())
 }
 
-/// Writes a raised leader epoch among `rows` inside the caller's transaction.
-///
-/// It replaces the stored incarnation, so every release starts from it. It bypasses the journal, because a startup picks its
-/// incarnation before it replays that.
-pub(super) fn write_epoch(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
+/// A raised leader epoch among `rows` replaces the stored incarnation, so that every release starts from it. The birth time
+/// counts only with that incarnation.
+pub(super) fn keep_birth(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
     let Some(RowValue::LeaderEpoch(epoch)) = rows.get(&RowKey::LeaderEpoch) else { return Ok(()) };
-    db.execute("UPDATE boot SET incarnation = ?1", [epoch])?;
     db.execute("UPDATE birth SET incarnation = ?1", [epoch]).map(drop)
 }
 

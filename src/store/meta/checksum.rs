@@ -91,11 +91,6 @@ impl Checksum {
         sum_of_all(db).map(|sum| self.sum = sum)
     }
 
-    /// Takes these rows out of the sum, as they are stored. The caller replaces or deletes them next.
-    pub(super) fn subtract_stored(&mut self, db: &Connection, rows: Selection<'_>) -> Result<(), Error> {
-        sum_of(db, rows).map(|sum| self.sum = self.sum.wrapping_sub(sum))
-    }
-
     pub(super) fn subtract(&mut self, table: &str, row: &[ValueRef<'_>]) {
         self.sum = self.sum.wrapping_sub(value_of(table, row));
     }
@@ -108,18 +103,6 @@ impl Checksum {
     /// Each value must have the type of its column, because SQLite would convert it otherwise.
     pub(super) fn add(&mut self, table: &str, row: &[ValueRef<'_>]) {
         self.sum = self.sum.wrapping_add(value_of(table, row));
-    }
-
-    /// Runs a change that affects only these rows.
-    pub(super) fn change_rows(
-        &mut self,
-        db: &Connection,
-        rows: Selection<'_>,
-        change: &dyn Fn() -> Result<usize, Error>,
-    ) -> Result<(), Error> {
-        self.subtract_stored(db, rows)?;
-        change()?;
-        sum_of(db, rows).map(|sum| self.sum = self.sum.wrapping_add(sum))
     }
 
     /// Runs a change that affects only these tables, which it may create. It reads them twice, so they must be small.

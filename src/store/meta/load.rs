@@ -1,11 +1,11 @@
 //! Reads all rows of `meta.db` at startup.
 
-use rusqlite::Row;
+use rusqlite::{Connection, Row};
 
 use super::checksum::Checksum;
 use super::journal::BesideJournal;
 use super::redo::KnownRows;
-use super::{Meta, body, sql_error};
+use super::{Meta, access, body, sql_error};
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
@@ -25,6 +25,22 @@ impl Meta {
                 .fold(&self.db, recent.count(), &mut Checksum::default(), &mut KnownRows::default())
                 .map_err(failed)?;
         }
+        let rows = Tables { db: &self.db }.load()?;
+        if rows.salt_secret.is_some() {
+            // The files may be copies that were made with a wider mode.
+            access::make_private(&*self.disk);
+        }
+        Ok(rows)
+    }
+}
+
+/// The tables of `meta.db` or of a replica.
+pub(super) struct Tables<'a> {
+    pub(super) db: &'a Connection,
+}
+
+impl Tables<'_> {
+    pub(super) fn load(&self) -> Result<LoadedRows, StoreError> {
         let marks = self.rows("mark", "SELECT producer_ids_end, next_part FROM mark", |row| {
             let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))

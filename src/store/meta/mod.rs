@@ -16,6 +16,7 @@ mod load;
 mod quotas;
 mod recent;
 mod redo;
+mod replica;
 mod schema;
 mod subscriptions;
 
@@ -26,6 +27,7 @@ pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
+pub use replica::{Replica, Startup, encode_commit};
 
 use std::path::Path;
 use std::sync::Arc;
@@ -99,7 +101,7 @@ pub trait CoordinatorStore: Send {
 /// 2. Recover (`journal.rs`): `journal_id`, `catch_up`, then `set_journal_id`. `catch_up` replays lost commits and ends
 ///    with `load` (`load.rs`), which reads all rows.
 /// 3. Commit (this file), in each turn: `commit`, called through [`StoreWithReserve`], then `take_redo` for the
-///    journal. `redo.rs` and `access.rs` turn the rows into SQL, and `recent.rs` takes the small commits.
+///    journal. `redo.rs` turns the rows into SQL, and `recent.rs` takes the small commits.
 /// 4. Checkpoint (this file): `checkpoint_if_due` between turns, and `reuse_wal` on a full disk. A backup reads
 ///    `wal_bytes`.
 /// 5. Shut down (this file): `close`.
@@ -155,7 +157,7 @@ impl Meta {
             beside => {
                 let commit = |checksum: &mut Checksum, known: &mut redo::KnownRows| {
                     if !is_journaled {
-                        write_unjournaled(db, disk, rows, checksum)?;
+                        prepare_unjournaled(db, disk, rows, checksum)?;
                     }
                     redo::execute(db, statements, checksum, known)
                 };
@@ -187,13 +189,23 @@ impl Meta {
     }
 }
 
-fn write_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: &mut Checksum) -> rusqlite::Result<()> {
-    access::write(db, disk, rows, checksum)?;
-    quotas::write(db, rows, checksum)?;
-    checksum.change_tables(db, &[SCHEMA, "client_metrics", "boot"], || {
-        subscriptions::write(db, rows)?;
-        boot::write_epoch(db, rows)
-    })
+/// Creates the tables that the rows are the first to need.
+fn prepare_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: &mut Checksum) -> rusqlite::Result<()> {
+    let has = |is_kind: fn(&RowKey) -> bool| rows.changes().any(|(key, _)| is_kind(key));
+    let has_secret = has(|key| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret));
+    if has_secret {
+        access::make_private(disk);
+    }
+    for (is_needed, tables) in [
+        (has_secret || has(|key| matches!(key, RowKey::Acl(_))), access::TABLES),
+        (has(|key| matches!(key, RowKey::Quota(_))), quotas::TABLE),
+        (has(|key| matches!(key, RowKey::Subscription(_))), subscriptions::TABLE),
+    ] {
+        if is_needed {
+            checksum.change_tables(db, &[SCHEMA], || db.execute_batch(tables))?;
+        }
+    }
+    boot::keep_birth(db, rows)
 }
 
 impl CoordinatorStore for Meta {
@@ -274,7 +286,7 @@ impl CoordinatorStore for Meta {
     }
 }
 
-/// Whether `redo.rs` writes the row.
+/// Whether the row may enter the journal. Secrets must not, and a startup picks its incarnation before it replays that.
 fn is_journaled(key: &RowKey) -> bool {
     match key {
         RowKey::Acl(_)

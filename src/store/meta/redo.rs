@@ -1,5 +1,5 @@
 //! Encodes a commit as a list of numbered statements. SQLite runs the list at once or when it is folded (`recent.rs`), and
-//! again from the journal if its write-ahead log has lost the commit.
+//! again from the journal if its write-ahead log has lost the commit. In cluster mode every broker runs it on its replica.
 
 use std::cmp::Reverse;
 
@@ -7,18 +7,20 @@ use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
-use self::Leaves::{Nothing, OnlyRow, Row};
-use super::body;
+use self::Leaves::{Nothing, OnlyRow, Queried, Row};
 use super::checksum::{Checksum, Selection, sum_of, value_of};
+use super::{access, body, quotas, subscriptions};
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use crate::engine::fields::{Reader, Writer};
+use crate::engine::log::Incarnations;
 use crate::engine::{SortedMap, SortedSet};
 
 const VERSION: u8 = 1;
 
-/// A statement's number is stored, so new ones go at the end. From the third on, each two put and drop the rows of a table.
+/// A statement's number is stored, so new ones go at the end. From the third to `DropGroupConfigs`, each two put and drop
+/// the rows of a table. The later ones are rare, and never enter a single node's journal.
 #[derive(Clone, Copy)]
-enum Statement {
+pub(super) enum Statement {
     Marks,
     Unstage,
     PutTopic,
@@ -43,6 +45,20 @@ enum Statement {
     DropWindow,
     PutGroupConfigs,
     DropGroupConfigs,
+    PutAcl,
+    DropAcl,
+    PutCredential,
+    DropCredential,
+    PutSaltSecret,
+    DropSaltSecret,
+    PutQuota,
+    DropQuota,
+    PutSubscriptionConfig,
+    DropSubscription,
+    PutStart,
+    DropStarts,
+    PutBoot,
+    RaiseEpoch,
 }
 
 /// A table, and the query that finds the rows which a statement changes, given the statement's first parameters.
@@ -61,6 +77,24 @@ const MEMBER: Changed = ("member", "SELECT * FROM member WHERE grp = ?1 AND id =
 const SHARE: Changed = ("share", "SELECT * FROM share WHERE grp = ?1 AND part = ?2");
 const GRP_CONFIG: Changed = ("grp_config", "SELECT * FROM grp_config WHERE grp = ?1");
 const PENDING_OF_TXN: Changed = ("pending", "SELECT * FROM pending WHERE txn = ?1");
+const CREDENTIAL: Changed = ("credential", "SELECT * FROM credential WHERE user = ?1");
+const SALT_SECRET: Changed = ("salt_secret", "SELECT * FROM salt_secret");
+const SUBSCRIPTION: Changed = ("client_metrics", "SELECT * FROM client_metrics WHERE name = ?1");
+const START: Changed = ("start", "SELECT * FROM start");
+const BOOT: Changed = ("boot", "SELECT * FROM boot");
+const QUOTA: Changed =
+    ("quota", "SELECT * FROM quota WHERE user_kind = ?1 AND user = ?2 AND client_kind = ?3 AND client_id = ?4");
+
+macro_rules! of_one_acl {
+    ($verb:literal) => {
+        concat!(
+            $verb,
+            " FROM acl WHERE resource_type = ?1 AND pattern = ?2 AND name = ?3 AND principal = ?4 AND host = ?5",
+            " AND operation = ?6 AND permission = ?7"
+        )
+    };
+}
+const ACL: Changed = ("acl", of_one_acl!("SELECT *"));
 
 /// The row that a statement leaves in its table.
 #[derive(Clone, Copy)]
@@ -70,9 +104,11 @@ enum Leaves {
     /// Its parameters after the key of the table's only row.
     OnlyRow,
     Nothing,
+    /// Whatever the query finds afterwards.
+    Queried,
 }
 
-const SQL: [(Changed, Leaves, &str); 24] = [
+const SQL: [(Changed, Leaves, &str); 38] = [
     (MARK, OnlyRow, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
     (PENDING_OF_TXN, Nothing, "DELETE FROM pending WHERE txn = ?1"),
     (TOPIC, Row, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
@@ -97,9 +133,22 @@ const SQL: [(Changed, Leaves, &str); 24] = [
     (SHARE, Nothing, "DELETE FROM share WHERE grp = ?1 AND part = ?2"),
     (GRP_CONFIG, Row, "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)"),
     (GRP_CONFIG, Nothing, "DELETE FROM grp_config WHERE grp = ?1"),
+    (ACL, Queried, "INSERT OR REPLACE INTO acl VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"),
+    (ACL, Queried, of_one_acl!("DELETE")),
+    (CREDENTIAL, Queried, "INSERT OR REPLACE INTO credential VALUES (?1, ?2, ?3, ?4, ?5, ?6)"),
+    (CREDENTIAL, Queried, "DELETE FROM credential WHERE user = ?1 AND mechanism = ?2"),
+    (SALT_SECRET, Queried, "INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)"),
+    (SALT_SECRET, Queried, "DELETE FROM salt_secret"),
+    (QUOTA, Queried, "INSERT OR REPLACE INTO quota VALUES (?1, ?2, ?3, ?4, ?5, ?6)"),
+    (QUOTA, Queried, "DELETE FROM quota WHERE user_kind = ?1 AND user = ?2 AND client_kind = ?3 AND client_id = ?4"),
+    (SUBSCRIPTION, Queried, "INSERT INTO client_metrics VALUES (?1, ?2, ?3)"),
+    (SUBSCRIPTION, Queried, "DELETE FROM client_metrics WHERE name = ?1"),
+    (START, Queried, "INSERT INTO start VALUES (?1, ?2)"),
+    (START, Queried, "DELETE FROM start"),
+    (BOOT, Queried, "INSERT OR REPLACE INTO boot VALUES (1, ?1, 0, ?2)"),
+    (BOOT, Queried, "UPDATE boot SET incarnation = ?1"),
 ];
 
-/// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
     let mut out = Writer::with_capacity(VERSION, rows.len().saturating_add(1).saturating_mul(128));
     out.u64(number);
@@ -111,6 +160,17 @@ pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
         }
     }
     Ok(out.finish())
+}
+
+/// Encodes the commit with which a leader of a cluster begins its incarnation.
+pub(super) fn encode_startup(starts: &Incarnations, cluster_id: &str) -> Vec<u8> {
+    let mut out = Writer::versioned(VERSION);
+    add(out.u64(0), Statement::DropStarts, &[]);
+    for range in starts.ranges() {
+        add(&mut out, Statement::PutStart, &[Integer(range.first.into()), Integer(range.last.into())]);
+    }
+    add(&mut out, Statement::PutBoot, &[Integer(starts.current().into()), cluster_id.into()]);
+    out.finish()
 }
 
 /// Returns the number of an encoded commit, and its statements.
@@ -176,6 +236,9 @@ pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Res
     }
     let (mut changed, mut decisions, mut unstaged) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
     let mut is_needed = |statement: &Encoded<'_>, key| {
+        if statement.number > Statement::DropGroupConfigs as u8 {
+            return true;
+        }
         if statement.is(Statement::PutMarkers) || statement.is(Statement::DropMarkers) {
             let id = value(&mut Reader::new(key)).and_then(|id| id.as_i64_or_null().unwrap_or(None));
             // The ids fall, so reversed they are added at the end.
@@ -260,8 +323,10 @@ pub(super) fn execute(
                 None => sum_of(db, Selection { table, query, key: &values })?,
             };
             checksum.exchange(before, after.unwrap_or(0));
-            if statement.raw_execute()? > 0 && matches!(leaves, OnlyRow) {
-                checksum.add(table, &[&[Integer(1)], values.as_slice()].concat());
+            match (statement.raw_execute()?, leaves) {
+                (1.., OnlyRow) => checksum.add(table, &[&[Integer(1)], values.as_slice()].concat()),
+                (_, Queried) => checksum.exchange(0, sum_of(db, Selection { table, query, key: &values })?),
+                (_, Row | OnlyRow | Nothing) => {}
             }
             next = from.u8();
         }
@@ -270,7 +335,7 @@ pub(super) fn execute(
 }
 
 #[inline(always)]
-fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
+pub(super) fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
     out.u8(statement as u8);
     for value in values {
         match *value {
@@ -335,12 +400,16 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             let key = [Integer(decision_id.cast_signed())];
             add_with_body(out, Statement::PutMarkers, &key, |out| body::put_pending_markers(out, markers));
         }
-        (RowKey::LeaderEpoch, RowValue::LeaderEpoch(_))
-        | (RowKey::Acl(_), RowValue::Acl)
-        | (RowKey::Credential(..), RowValue::Credential(_))
-        | (RowKey::Quota(_), RowValue::Quota(_))
-        | (RowKey::Subscription(_), RowValue::Subscription(_))
-        | (RowKey::SaltSecret, RowValue::SaltSecret(_)) => {}
+        (RowKey::LeaderEpoch, RowValue::LeaderEpoch(epoch)) => {
+            add(out, Statement::RaiseEpoch, &[Integer((*epoch).into())]);
+        }
+        (RowKey::Acl(acl), RowValue::Acl) => access::encode_acl(out, Statement::PutAcl, acl),
+        (RowKey::Credential(user, mechanism), RowValue::Credential(credential)) => {
+            access::encode_credential(out, user, *mechanism, Some(credential));
+        }
+        (RowKey::Quota(entity), RowValue::Quota(rates)) => quotas::encode(out, entity, Some(rates)),
+        (RowKey::Subscription(name), RowValue::Subscription(row)) => subscriptions::encode(out, name, Some(row)),
+        (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => add(out, Statement::PutSaltSecret, &[Blob(&secret.0)]),
         (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
     Ok(())
@@ -375,12 +444,11 @@ fn remove(out: &mut Writer, key: &RowKey) {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
         RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
-        RowKey::IdCounters
-        | RowKey::LeaderEpoch
-        | RowKey::Acl(_)
-        | RowKey::Credential(..)
-        | RowKey::SaltSecret
-        | RowKey::Quota(_)
-        | RowKey::Subscription(_) => {}
+        RowKey::Acl(acl) => access::encode_acl(out, Statement::DropAcl, acl),
+        RowKey::Credential(user, mechanism) => access::encode_credential(out, user, *mechanism, None),
+        RowKey::SaltSecret => add(out, Statement::DropSaltSecret, &[]),
+        RowKey::Quota(entity) => quotas::encode(out, entity, None),
+        RowKey::Subscription(name) => subscriptions::encode(out, name, None),
+        RowKey::IdCounters | RowKey::LeaderEpoch => {}
     }
 }

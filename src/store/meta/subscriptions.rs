@@ -3,34 +3,27 @@
 
 use std::sync::Arc;
 
-use rusqlite::Connection;
-
-use super::{Meta, sql_error};
+use super::load::Tables;
+use super::redo::{Statement, add};
+use super::sql_error;
 use crate::engine::SortedMap;
 use crate::engine::client_metrics::Subscription;
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
+use crate::engine::fields::Writer;
 use crate::store::StoreError;
 
 const NAME: &str = "client_metrics";
-const TABLE: &str = "
+pub(super) const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS client_metrics (name TEXT, key TEXT, value TEXT NOT NULL,
         PRIMARY KEY (name, key)) WITHOUT ROWID";
 
-/// Writes the subscriptions among `rows` inside the caller's transaction.
-pub(super) fn write(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
-    for change in rows.changes() {
-        let (RowKey::Subscription(name), row) = change else { continue };
-        db.execute_batch(TABLE)?;
-        db.execute("DELETE FROM client_metrics WHERE name = ?1", [name])?;
-        let Some(RowValue::Subscription(subscription)) = row else { continue };
-        for (key, value) in subscription.configs() {
-            db.execute("INSERT INTO client_metrics VALUES (?1, ?2, ?3)", [name, key, value])?;
-        }
+pub(super) fn encode(out: &mut Writer, name: &str, subscription: Option<&Subscription>) {
+    add(out, Statement::DropSubscription, &[name.into()]);
+    for (key, value) in subscription.into_iter().flat_map(Subscription::configs) {
+        add(out, Statement::PutSubscriptionConfig, &[name.into(), key.as_str().into(), value.as_str().into()]);
     }
-    Ok(())
 }
 
-impl Meta {
+impl Tables<'_> {
     pub(super) fn load_subscriptions(&self) -> Result<Vec<(String, Arc<Subscription>)>, StoreError> {
         if !self.db.table_exists(None, NAME).map_err(|error| sql_error(NAME, &error))? {
             return Ok(Vec::new());

@@ -219,6 +219,29 @@ fn every_kind_of_row_round_trips_and_can_be_removed() {
     assert_eq!(rows_of(meta.load().unwrap()).len(), 1, "only the id counters are left");
 }
 
+/// The simulator does the same for the rows of members and of share groups.
+#[test]
+fn a_replica_holds_what_meta_db_holds() {
+    let mut removed = Rows::default();
+    every_row().into_keys().step_by(2).for_each(|key| removed.put(key, None));
+    let one_by_one = every_row().into_iter().map(|row| put([row]));
+    let commits: Vec<Rows> =
+        one_by_one.chain([removed, put([(RowKey::LeaderEpoch, RowValue::LeaderEpoch(NUMBER + 9))])]).collect();
+    for batch in [1, 7, commits.len()] {
+        let [local, cache] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let ((mut meta, ..), mut replica) = (open(local.path()).unwrap(), Replica::create(cache.path()).unwrap());
+        replica.apply(&[replica.startup("first-id", WALL_MS).unwrap().commit]).unwrap();
+        for commits in commits.chunks(batch) {
+            let encoded = commits.iter().map(|rows| encode_commit(meta.commit(rows).unwrap(), rows).unwrap());
+            replica.apply(&encoded.collect::<Vec<_>>()).unwrap();
+            drop(replica);
+            replica = Replica::open(cache.path()).unwrap();
+            assert_eq!(rows_of(replica.load().unwrap()), rows_of(meta.load().unwrap()), "in batches of {batch}");
+        }
+        assert!(replica.startup("first-id", WALL_MS).unwrap().starts.current() > NUMBER + 9);
+    }
+}
+
 #[test]
 fn pending_markers_load_in_decision_order() {
     let root = tempfile::tempdir().unwrap();

@@ -11,12 +11,14 @@ mod writer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::cluster::{Cluster, KILLED, Shared};
 use crate::dice::Dice;
 use crate::engine::batch::contents::Contents;
 use crate::engine::batch::samples::assemble;
 use crate::engine::compaction::Compaction;
 use crate::engine::log::Retention;
 use crate::engine::{Offset, PartitionId};
+use crate::run::{Mode, mount};
 use crate::runtime::compaction::{Job, JobStep};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::flushes::is_journal_full;
@@ -24,13 +26,12 @@ use crate::runtime::harness::{Db, Harness, invariants};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::store::StoreError;
-use crate::store::disk::Disk;
 use crate::store::error::is_failed_read;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
 use crate::swarm::JOURNAL_BYTES;
-use crate::{run::mount, vfs};
+use crate::vfs;
 use members::Members;
 use workers::Workers;
 use writer::{ABORTED, Writer};
@@ -73,11 +74,12 @@ struct World<'a> {
     promised: Vec<Offset>,
     /// Whether a fault that ends the process may have struck since the start.
     fatal: bool,
+    cluster: Option<Shared>,
     totals: &'a mut Totals,
 }
 
 /// Runs one seed, and panics on a violation.
-pub fn run(seed: u64, totals: &mut Totals) {
+pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     vfs::begin_again();
     let mut dice = Dice::new(seed);
     let options = HarnessOptions {
@@ -86,7 +88,8 @@ pub fn run(seed: u64, totals: &mut Totals) {
         checkpoint_bytes: dice.pick(&[500, 64 << 20]),
         ..HarnessOptions::default()
     };
-    let mut harness = Harness::on(options, Db::Simulated { mount, wal: None });
+    let cluster = mode.cluster(&mut dice);
+    let mut harness = Harness::on(options, cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db));
     harness.tracing = false;
     let part = harness.topic("table", 1)[0];
     let settings = Compaction {
@@ -116,11 +119,17 @@ pub fn run(seed: u64, totals: &mut Totals) {
         followed: 0,
         promised,
         fatal: false,
+        cluster,
         totals,
     };
     let trims = world.dice.pick(&[0, 0, 300]);
     for _ in 0..STEPS {
         world.step(trims);
+        if let Some(cluster) =
+            world.cluster.as_ref().filter(|_| world.harness.broken.is_none() && world.dice.once_in(10))
+        {
+            Cluster::step_beside(cluster, &mut world.harness);
+        }
         world.collect();
         world.trouble();
     }
@@ -212,8 +221,12 @@ impl World<'_> {
         match step {
             Ok(JobStep::Send(message)) => {
                 self.harness.deliver(Outgoing::Partition(self.part, message));
-                if self.dice.once_in(12) {
-                    self.harness.disk.power().off_after(1 + self.dice.roll(24));
+                match &self.cluster {
+                    None if self.dice.once_in(12) => self.harness.disk.power().off_after(1 + self.dice.roll(24)),
+                    Some(cluster) if self.dice.once_in(4) => {
+                        cluster.borrow_mut().leader().process.die_after(Some(self.dice.index(16)));
+                    }
+                    None | Some(_) => {}
                 }
             }
             Ok(JobStep::Read(_) | JobStep::Waiting | JobStep::Postponed) => {}
@@ -294,7 +307,12 @@ impl World<'_> {
 
     fn trouble(&mut self) {
         let path = self.dice.pick(&["", "table-0/", ".cleaned", "checkpoint"]).to_owned();
-        if self.dice.once_in(500) {
+        if self.cluster.is_some() {
+            if self.dice.once_in(300) {
+                let times = Some(self.dice.pick(&[1, 4]));
+                self.harness.disk.faults().add(Rule { times, ..Rule::once(Operation::Read, "bucket", DiskFault::Io) });
+            }
+        } else if self.dice.once_in(500) {
             let operation = self.dice.pick(&[Operation::Write, Operation::Create]);
             self.harness.disk.faults().add(Rule::once(operation, &path, DiskFault::NoSpace));
         } else if self.dice.once_in(700) {
@@ -309,7 +327,10 @@ impl World<'_> {
             self.harness.disk.faults().add(Rule::once(Operation::Sync, &path, DiskFault::Io));
         }
         if let Some(why) = &self.harness.broken {
-            assert!(self.harness.disk.power().is_off() || self.fatal || is_journal_full(why), "P8: {why}");
+            assert!(
+                self.harness.disk.power().is_off() || self.fatal || is_journal_full(why) || why.contains(KILLED),
+                "P8: {why}"
+            );
         } else if !self.dice.once_in(1_500) {
             return;
         }
@@ -324,7 +345,10 @@ impl World<'_> {
                 Some(cut) => self.harness.disk.crash(*cut),
                 None => self.harness.disk.killed(),
             };
-            let names = disk.list(&self.harness.log_dir(self.part)).unwrap_or_default();
+            let names =
+                if self.cluster.is_some() { self.harness.log_disk() } else { std::sync::Arc::new(disk.clone()) }
+                    .list(&self.harness.log_dir(self.part))
+                    .unwrap_or_default();
             self.totals.crashes += 1;
             self.totals.crashes_in_swaps += u64::from(names.iter().any(|name| is_swap_file(name)));
             if self.dice.once_in(3) {
@@ -348,6 +372,7 @@ impl World<'_> {
 
     /// Ends all transactions and compacts without faults. No key may then be left twice.
     fn finish(mut self) {
+        self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());
         self.crash();
         self.harness.disk.power().on();
         self.harness.run_for(2 * i64::from(writer::TIMEOUT_MS));

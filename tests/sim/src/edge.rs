@@ -459,11 +459,15 @@ fn command(request: &Request, protocol: TxnProtocol) -> Command {
         }
         Request::Add { id, producer, parts } => {
             let addition = Addition::of_parts(parts.iter().copied());
-            Command::Add { id: txn(id), producer: *producer, addition, client: None }
+            Command::Add { id: txn(id), producer: *producer, addition, client: None, is_implicit: false }
         }
-        Request::AddGroup { id, producer, group: of } => {
-            Command::Add { id: txn(id), producer: *producer, addition: Addition::Group(group(of)), client: None }
-        }
+        Request::AddGroup { id, producer, group: of } => Command::Add {
+            id: txn(id),
+            producer: *producer,
+            addition: Addition::Group(group(of)),
+            client: None,
+            is_implicit: false,
+        },
         Request::Stage { id, producer, group: of, claim, offset } => Command::StageOffsets(StageOffsets {
             id: txn(id),
             producer: *producer,

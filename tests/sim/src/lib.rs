@@ -23,6 +23,7 @@ pub mod runtime;
 pub mod store;
 
 pub mod checks;
+pub mod cluster;
 pub mod compaction;
 pub mod edge;
 pub mod history;

@@ -8,8 +8,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES};
-use oncelog_sim::seeds::{Verdict, run};
+use oncelog_sim::known_bugs::{ALL, Bug, OF_CLUSTER_RUNS, OF_FAILURES};
+use oncelog_sim::run::Mode;
+use oncelog_sim::seeds::{Verdict, run_in};
 use oncelog_sim::sweep::{self, Selection};
 
 /// The command-line options.
@@ -23,6 +24,7 @@ struct Options {
     worker: bool,
     /// Fresh seeds run until this many turns are reached, however long that takes.
     turns: Option<u64>,
+    mode: Mode,
     sweeps: bool,
     script: Option<String>,
     point: Option<usize>,
@@ -38,7 +40,7 @@ struct Totals {
     counts: [usize; 4],
 }
 
-const USAGE: &str = "usage: oncelog-sim [--seconds S | --turns N] [--seed N] [--from N] [--mutant NAME]
+const USAGE: &str = "usage: oncelog-sim [--cluster] [--seconds S | --turns N] [--seed N] [--from N] [--mutant NAME]
        oncelog-sim --sweep [--script NAME [--point N]] [--every N] [--mutant NAME]
        oncelog-sim --list-mutants";
 /// The simulator stops after this many violations.
@@ -70,6 +72,7 @@ fn asked() -> Result<Option<Options>, String> {
         bug: None,
         worker: false,
         turns: None,
+        mode: Mode::Node,
         sweeps: false,
         script: None,
         point: None,
@@ -83,7 +86,7 @@ fn asked() -> Result<Option<Options>, String> {
         };
         match word.as_str() {
             "--list-mutants" => {
-                for (_, name) in ALL.iter().chain(&OF_FAILURES) {
+                for (_, name) in ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS) {
                     println!("{name}");
                 }
                 return Ok(None);
@@ -92,6 +95,7 @@ fn asked() -> Result<Option<Options>, String> {
             "--seed" => asked.seed = Some(number()?),
             "--from" => asked.first = number()?,
             "--turns" => (asked.turns, asked.seconds) = (Some(number()?), u64::MAX),
+            "--cluster" => asked.mode = Mode::Cluster,
             "--sweep" => asked.sweeps = true,
             "--point" => asked.point = Some(number()? as usize),
             "--every" => asked.every = number()?.max(1) as usize,
@@ -99,7 +103,7 @@ fn asked() -> Result<Option<Options>, String> {
             "--worker" => asked.worker = true,
             "--mutant" => {
                 let name = words.next().ok_or("--mutant wants a name")?;
-                let found = ALL.iter().chain(&OF_FAILURES).find(|(_, known)| *known == name);
+                let found = ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS).find(|(_, known)| *known == name);
                 asked.bug = Some(*found.ok_or(format!("no mutant is called {name}"))?);
             }
             other => return Err(format!("{other} is not understood")),
@@ -168,7 +172,7 @@ fn in_this_process(asked: &Options, sum: &mut Totals) {
     let began = Instant::now();
     let mut seed = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
-        let verdict = run(seed, asked.bug.map(|(bug, _)| bug), asked.seed.is_some());
+        let verdict = run_in(asked.mode, seed, asked.bug.map(|(bug, _)| bug), asked.seed.is_some());
         sum.add(verdict.turns, verdict.counts);
         if verdict.violation.is_some() {
             sum.violations += 1;
@@ -184,7 +188,7 @@ fn work(asked: &Options) -> ExitCode {
     let mut sum = Totals::default();
     let mut seed = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
-        let verdict = run(seed, asked.bug.map(|(bug, _)| bug), false);
+        let verdict = run_in(asked.mode, seed, asked.bug.map(|(bug, _)| bug), false);
         sum.add(verdict.turns, verdict.counts);
         let [attempts, committed, aborted, batches] = verdict.counts;
         println!("{DONE} {} {attempts} {committed} {aborted} {batches}", verdict.turns);
@@ -205,6 +209,7 @@ fn with_workers(asked: &Options, sum: &mut Totals) -> std::io::Result<()> {
             Some(turns) => worker.args(["--turns", turns.saturating_sub(sum.turns).to_string().as_str()]),
             None => worker.args(["--seconds", left.to_string().as_str()]),
         };
+        worker.args((asked.mode == Mode::Cluster).then_some("--cluster"));
         if let Some((_, name)) = asked.bug {
             worker.args(["--mutant", name]);
         }
@@ -212,7 +217,8 @@ fn with_workers(asked: &Options, sum: &mut Totals) -> std::io::Result<()> {
         let said = worker.stdout.take().map(|out| follow(BufReader::new(out), sum)).transpose()?.unwrap_or_default();
         if !worker.wait()?.success() {
             println!("seed {}: {said}", first.wrapping_add(sum.seeds));
-            println!("what led to it: cargo run -p oncelog-sim -- --seed {}", first.wrapping_add(sum.seeds));
+            let mode = if asked.mode == Mode::Cluster { " --cluster" } else { "" };
+            println!("what led to it: cargo run -p oncelog-sim --{mode} --seed {}", first.wrapping_add(sum.seeds));
             sum.violations += 1;
             sum.add(0, [0; 4]);
         }

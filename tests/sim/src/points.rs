@@ -19,8 +19,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
+use crate::cluster::{Cluster, Rates};
 use crate::engine::Outcome;
 use crate::runtime::harness::build::HarnessOptions;
+use crate::seeds::violation_of;
 use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::{MemDisk, PowerCut};
@@ -111,6 +113,35 @@ pub fn run(every: usize, skip: usize, threads: usize) -> Report {
         }
     });
     shared.into_inner()
+}
+
+/// Plays each history in cluster mode, with a take-over after one entry in `every` of the cluster's journal. Checkpoints and
+/// evictions run beside it.
+#[must_use]
+pub fn run_take_overs(every: usize, skip: usize) -> Report {
+    let mut report = Report::default();
+    for (scenario, _, order, _) in TESTED {
+        let play = |entries: Option<usize>| {
+            let mut cluster = Cluster::new(1, Rates { checkpoints: 2, evictions: 3, followers: 1, ..Rates::default() });
+            cluster.next_dies_after = entries;
+            let cluster = cluster.shared();
+            let mut play = Play::in_cluster(how(0), order, &cluster);
+            let first = cluster.borrow_mut().leader().process.clone();
+            play.scenario(scenario);
+            cluster.borrow_mut().calm();
+            play.epilogue();
+            play.judge();
+            first.entries()
+        };
+        let entries = play(None);
+        report.changes.push((format!("{scenario:?}, {order:?}"), entries));
+        for after in (skip..=entries).step_by(every) {
+            let violation = violation_of(None, || _ = play(Some(after)));
+            report.points += 1;
+            report.findings.extend(violation.map(|why| format!("{scenario:?}, {order:?}, after entry {after}: {why}")));
+        }
+    }
+    report
 }
 
 fn work(number: usize, next: &AtomicUsize, points: &[Point], shared: &Mutex<Report>) {

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::checks::after_start::Excuses;
 use crate::checks::p7_memory::Unseen;
 use crate::checks::{FinalState, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
+use crate::cluster::{Cluster, Rates, Shared};
 use crate::dice::Dice;
 use crate::edge::{Answered, ClientReply, Edge, Request};
 use crate::engine::coordinator::offsets::OffsetLookup;
@@ -56,6 +57,22 @@ pub struct Run {
     whos: usize,
     /// Whether the last turn opened a risky window; see [`Swarm::aimed`].
     is_at_risk: bool,
+    cluster: Option<Shared>,
+}
+
+/// What a run simulates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Node,
+    Cluster,
+}
+
+impl Mode {
+    /// The faults of the bucket come from the rules for the leader's disk, which checks can suspend.
+    pub(crate) fn cluster(self, dice: &mut Dice) -> Option<Shared> {
+        let rates = (self == Self::Cluster).then(|| Rates { bucket_faults: 0, ..Rates::new(dice) })?;
+        Some(Cluster::new(dice.draw(), rates).shared())
+    }
 }
 
 /// Mounts the disk for SQLite. Each thread has one harness at a time.
@@ -73,11 +90,16 @@ pub(crate) fn mount(disk: &MemDisk) -> PathBuf {
 impl Run {
     /// The run of a seed, before its first step.
     #[must_use]
-    pub fn new(seed: u64, tracing: bool) -> Self {
+    pub fn new(seed: u64, mode: Mode, tracing: bool) -> Self {
         vfs::begin_again();
         let mut dice = Dice::new(seed);
-        let swarm = Swarm::new(&mut dice);
-        let mut harness = Harness::on(swarm.how, Db::Simulated { mount, wal: None });
+        let mut swarm = Swarm::new(&mut dice);
+        let cluster = mode.cluster(&mut dice);
+        if cluster.is_some() {
+            (swarm.how.journal_bytes, swarm.switches_journal) = (0, false);
+        }
+        let mut harness =
+            Harness::on(swarm.how, cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db));
         harness.tracing = tracing;
         let inputs = harness.topic("in", i32::try_from(GROUPS.len()).unwrap());
         let outputs = harness.topic("out", 3);
@@ -99,6 +121,7 @@ impl Run {
             now_ms: 0,
             whos: 0,
             is_at_risk: false,
+            cluster,
         };
         for (id, group) in IDS {
             let process = run.process(id, group);
@@ -172,6 +195,9 @@ impl Run {
                 }
             }
             _ => self.time_passes(),
+        }
+        if let Some(cluster) = self.cluster.as_ref().filter(|_| self.harness.broken.is_none() && self.dice.once_in(6)) {
+            Cluster::step_beside(cluster, &mut self.harness);
         }
         self.collect();
         if self.dice.once_in(20) && !self.harness.lost_power() && self.harness.broken.is_none() {
@@ -390,6 +416,11 @@ impl Run {
     /// Stops injecting faults and lets the clients finish their work.
     fn quiesce(&mut self) {
         self.restart_if_failed();
+        self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());
+        if self.cluster.is_some() {
+            // A cache that has failed ends its process at the next confirm.
+            self.cut_power();
+        }
         self.harness.disk.faults().clear();
         self.harness.disk.power().on();
         let calm = Swarm { how: self.swarm.how, turns: 0, ..Swarm::calm() };

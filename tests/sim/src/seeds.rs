@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 use crate::known_bugs::{Bug, put_in};
-use crate::run::Run;
+use crate::run::{Mode, Run};
 
 /// Regression seeds, each with the bug that it found.
 pub const KEPT: &str = include_str!("../seeds.txt");
@@ -52,8 +52,13 @@ fn listen() {
 /// Runs one seed, optionally with a known bug enabled.
 #[must_use]
 pub fn run(seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict {
+    run_in(Mode::Node, seed, bug, tracing)
+}
+
+#[must_use]
+pub fn run_in(mode: Mode, seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict {
     let mut run = None;
-    let violation = violation_of(bug, || run.insert(Run::new(seed, tracing)).go());
+    let violation = violation_of(bug, || run.insert(Run::new(seed, mode, tracing)).go());
     let counts = run.as_ref().map_or([0; 4], Run::counts);
     let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.harness.trace));
     Verdict { seed, turns, counts, violation, trace }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
+mod cluster;
 mod first_start;
 mod full_meta;
 
@@ -14,6 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use oncelog_sim::compaction;
 use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES, OF_GROUPS};
 use oncelog_sim::points;
+use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{KEPT, Verdict, run, violation_of};
 use oncelog_sim::sweep::{self, Selection};
 
@@ -116,7 +118,7 @@ fn compaction_and_groups_survive_crashes() {
     let mut totals = compaction::Totals::default();
     for seed in first..first + seeds {
         println!("SIM_COMPACTION_FROM={seed} SIM_COMPACTION_SEEDS=1");
-        compaction::run(seed, &mut totals);
+        compaction::run(Mode::Node, seed, &mut totals);
     }
     say(&format!("compaction, {seeds} seeds from {first}: {totals:?}"));
     let compaction::Totals { crashes_in_swaps, removed_records, scrubs, redeliveries, handovers, .. } = totals;
@@ -128,7 +130,7 @@ fn compaction_and_groups_survive_crashes() {
 
 #[test]
 fn every_known_bug_of_groups_and_compaction_is_seen() {
-    let play = |seed, bug| violation_of(bug, || compaction::run(seed, &mut compaction::Totals::default()));
+    let play = |seed, bug| violation_of(bug, || compaction::run(Mode::Node, seed, &mut compaction::Totals::default()));
     for (bug, name) in OF_GROUPS {
         let found = (1..=200).find_map(|seed| Some((seed, play(seed, Some(bug))?)));
         let (seed, violation) = found.unwrap_or_else(|| panic!("{name} is put back and not seen"));

@@ -241,7 +241,7 @@ fn damage_is_listed_without_locking_the_partitions() {
     let partitions =
         Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
-    let source = source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap();
+    let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
     assert_eq!(source.dir, PathBuf::from("t-0"));
     partitions.add_damaged(parts[0], "why".to_owned(), source);
     assert_eq!((partitions.damaged(), partitions.damages()), (1, vec!["why; nothing of it is served".to_owned()]));
@@ -256,7 +256,7 @@ fn a_deleted_partition_is_removed_before_its_directory_is_reused() {
     let partitions =
         Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
-    partitions.add(parts[0], source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap());
+    partitions.add(parts[0], source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap());
     partitions.finish_drops("t-0".as_ref());
     assert!(harness.has("t-0"), "it is in service");
     // The message waits: there are no threads here.

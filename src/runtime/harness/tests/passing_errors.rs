@@ -244,7 +244,7 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("x", p).unwrap();
         let row = *harness.owner.as_ref().unwrap().state.part(p).unwrap();
-        let source = source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap();
+        let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
         let (settings, shared) = (harness.part_settings.clone(), Arc::new(SharedPartition::unloaded(0)));
         let owner = PartitionOwner::load(p, source, settings.clone(), Arc::clone(&shared), harness.now).unwrap();
         owner.publish();

@@ -50,7 +50,8 @@ impl Output {
         for kind in CLEANED_KINDS {
             let path = cleaned_path(location, base, kind);
             let file =
-                location.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
+                if kind == FileKind::Log { location.disk.create_bulk(&path) } else { location.disk.create(&path) };
+            let file = file.map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
             output.files.push(BufferedFile { kind, path, file, written: 0, buffer: Vec::new() });
         }
         Ok(output)

@@ -56,7 +56,7 @@ impl Runs {
     pub(super) fn create(location: &LogDir, base: Offset, spared_bytes: u64) -> Result<Self, StoreError> {
         let path = cleaned_path(location, base, FileKind::Log);
         let label = format!("the sorted keys of {}", path_text(&location.dir));
-        let file = location.disk.create(&path).map_err(|error| StoreError::from_write(&label, &error))?;
+        let file = location.disk.create_bulk(&path).map_err(|error| StoreError::from_write(&label, &error))?;
         remove_if_there(&*location.disk, &path)?;
         let (runs, heads) = (Vec::new(), BinaryHeap::new());
         Ok(Self {

@@ -30,7 +30,14 @@ use crate::store::disk::Disk;
 use rewrite::Edits;
 
 /// What the broker tells an operator about a damaged partition.
-pub const REPAIR_ADVICE: &str = "to mend a damaged partition, stop the broker and run `oncelog repair`";
+pub fn repair_advice(is_cluster: bool) -> &'static str {
+    match is_cluster {
+        false => "to mend a damaged partition, stop the broker and run `oncelog repair`",
+        true => {
+            "to mend a damaged partition, put its missing or changed objects back into the bucket and restart the broker"
+        }
+    }
+}
 
 /// What `meta.db`, the journal and the operator say about a log.
 pub struct LogState<'a> {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::script::Attempt;
 use super::strike::{CrashKind, FaultKind, Strike};
+use crate::cluster::{Cluster, KILLED, Shared};
 use crate::engine::{Refusal, ReplyTo};
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::harness::build::HarnessOptions;
@@ -64,6 +65,7 @@ pub(super) struct Play {
     pub(super) known: Vec<&'static str>,
     /// The disk changes of the first restart.
     pub(super) recovery: Vec<Change>,
+    cluster: Option<Shared>,
 }
 
 thread_local! {
@@ -98,6 +100,19 @@ impl Play {
         disk.faults().start_recording();
         let mut harness = Harness::on_disk(how, Db::Simulated { mount: mounted, wal: None }, disk);
         harness.tracing = tracing;
+        Self::of(harness, order, (strike, second), None)
+    }
+
+    pub(super) fn in_cluster(how: HarnessOptions, order: Order, cluster: &Shared) -> Self {
+        Self::of(Harness::on(how, Cluster::db(cluster)), order, (None, None), Some(cluster.clone()))
+    }
+
+    fn of(
+        harness: Harness,
+        order: Order,
+        (strike, second): (Option<Strike>, Option<Strike>),
+        cluster: Option<Shared>,
+    ) -> Self {
         let full = strike.as_ref().is_some_and(|strike| strike.what == FaultKind::FullFromHere);
         let mut play = Self {
             harness,
@@ -114,6 +129,7 @@ impl Play {
             refused: 0,
             known: Vec::new(),
             recovery: Vec::new(),
+            cluster,
         };
         play.recover();
         play
@@ -125,6 +141,9 @@ impl Play {
     pub(super) fn wait(&mut self, ms: i64) -> bool {
         self.run_for(ms);
         self.tidy();
+        if let Some(cluster) = self.cluster.as_ref().filter(|_| self.harness.broken.is_none()) {
+            Cluster::step_beside(cluster, &mut self.harness);
+        }
         let same = self.harness.broken.is_none();
         self.recover();
         if same {
@@ -218,6 +237,9 @@ impl Play {
 
     /// The disk as the next process finds it.
     fn found(&mut self, why: &str) -> MemDisk {
+        if why.contains(KILLED) {
+            return MemDisk::default();
+        }
         let strike = self.strike.as_ref().unwrap_or_else(|| panic!("broken by nothing: {why}"));
         self.lossy |= strike.loses();
         let off = self.harness.disk.power().is_off();

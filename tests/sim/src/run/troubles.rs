@@ -2,6 +2,7 @@
 
 use super::Run;
 use crate::checks::after_start;
+use crate::cluster::KILLED;
 use crate::engine::PartitionId;
 use crate::runtime::harness::flushes::is_journal_full;
 use crate::runtime::harness::invariants;
@@ -37,7 +38,9 @@ impl Run {
         } else if self.dice.once_in(swarm.stop) && self.harness.broken.is_none() {
             self.stop();
         } else if self.dice.once_in(swarm.kill) || self.dice.once_in(swarm.cut) {
-            if swarm.inside && self.dice.once_in(2) {
+            if let Some(cluster) = self.cluster.as_ref().filter(|_| self.dice.once_in(2)) {
+                cluster.borrow_mut().leader().process.die_after(Some(self.dice.index(12)));
+            } else if swarm.inside && self.dice.once_in(2) {
                 self.harness.disk.power().off_after(1 + self.dice.roll(12));
             } else {
                 self.end();
@@ -62,7 +65,11 @@ impl Run {
 
     /// A fault that strikes anything, or only one kind of file.
     fn arm(&mut self, rule: Rule) {
-        let path = self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]);
+        let path = match self.cluster {
+            None => self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]),
+            Some(_) => self.dice.pick(&["", "meta.db", "chunks", "bucket", "bucket"]),
+        };
+        let rule = if path == "bucket" { Rule { operation: Operation::Read, ..rule } } else { rule };
         let after = u32::try_from(self.dice.roll(6)).unwrap();
         self.harness.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
     }
@@ -71,7 +78,10 @@ impl Run {
     pub(super) fn restart_if_failed(&mut self) {
         let Some(why) = self.harness.broken.clone() else { return };
         let power = self.harness.disk.power().is_off();
-        assert!(power || self.is_struck() || is_journal_full(&why), "P8: the process ends: {why}");
+        assert!(
+            power || self.is_struck() || is_journal_full(&why) || why.contains(KILLED),
+            "P8: the process ends: {why}"
+        );
         self.end();
     }
 
@@ -80,24 +90,35 @@ impl Run {
         loop {
             let cuts = self.swarm.cut > 0 && (self.swarm.kill == 0 || self.dice.once_in(2));
             if cuts || self.is_struck() {
-                self.history.may_lose_written();
+                self.may_lose_written();
             }
             let cut = self.cut();
             let disk = if cuts { self.harness.disk.crash(cut) } else { self.harness.disk.killed() };
             if self.swarm.while_starting && self.dice.once_in(3) {
-                disk.power().off_after(1 + self.dice.roll(120));
+                match &self.cluster {
+                    None => disk.power().off_after(1 + self.dice.roll(120)),
+                    Some(cluster) => cluster.borrow_mut().next_dies_after = Some(self.dice.index(20)),
+                }
             }
             self.begin_again(disk);
             if self.harness.broken.is_none() {
                 break;
             }
             let why = self.harness.broken.clone();
-            assert!(self.harness.disk.power().is_off() || self.is_struck(), "P8: a start fails: {why:?}");
+            let is_killed = self.harness.disk.power().is_off() || why.as_ref().is_some_and(|why| why.contains(KILLED));
+            assert!(is_killed || self.is_struck(), "P8: a start fails: {why:?}");
+        }
+    }
+
+    /// A cluster confirms what acks=1 writes too.
+    fn may_lose_written(&mut self) {
+        if self.cluster.is_none() {
+            self.history.may_lose_written();
         }
     }
 
     pub(super) fn cut_power(&mut self) {
-        self.history.may_lose_written();
+        self.may_lose_written();
         self.begin_again(self.harness.disk.crash(PowerCut::LoseAll));
         self.restart_if_failed();
     }
@@ -123,7 +144,7 @@ impl Run {
         let cuts = self.dice.once_in(2);
         // The exception is what acks=1 wrote before an earlier kill, in a partition that this process never opened.
         if cuts && (self.is_struck() || self.harness.parts.values().any(|entry| entry.lifecycle.is_unloaded())) {
-            self.history.may_lose_written();
+            self.may_lose_written();
         }
         let disk = if cuts { self.harness.disk.crash(PowerCut::LoseAll) } else { self.harness.disk.killed() };
         self.begin_again(disk);

@@ -1,0 +1,98 @@
+//! The doctor's checks of the database and the bucket.
+
+use bytes::Bytes;
+
+use crate::cli::doctor::Report;
+use crate::config::{Cluster, DatabaseReplication};
+use crate::postgres::ServerFacts;
+use crate::server::{open_bucket, open_database};
+use crate::store::cluster::backend::{Identity, Objects, Unavailable};
+use crate::store::cluster::members::halted_advice;
+
+const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
+pub(super) const AWAITS_STANDBY: &str =
+    "every commit waits for a standby that is not connected: start it, or check synchronous_standby_names";
+
+pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
+    report.heading("the database".to_owned());
+    let identity = check_database(settings, report).map_err(|why| report.fail("it cannot be used", why));
+    if !settings.is_enabled {
+        return;
+    }
+    report.heading(format!("the bucket {}", settings.bucket.as_deref().unwrap_or_default()));
+    let folders = open_bucket(settings).and_then(|objects| check_bucket(&*objects, report).map_err(|why| why.0));
+    let (Ok(identity), Ok(folders)) = (identity, folders.map_err(|why| report.fail("it cannot be used", why))) else {
+        return;
+    };
+    match identity {
+        Some(identity) if folders.contains(&identity.id) => report.ok("it holds the database's cluster"),
+        None if folders.is_empty() => {
+            report.ok("it is empty like the database, so the first broker creates the cluster")
+        }
+        None => report.fail(
+            "it is not empty, but the database is",
+            "check cluster.database; if the database was lost, run `oncelog cluster restore`".to_owned(),
+        ),
+        Some(_) => report.fail(
+            "it has no checkpoint of the database's cluster",
+            "the bucket does not hold the cluster of this database: check cluster.bucket and its prefix".to_owned(),
+        ),
+    }
+}
+
+fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<Identity>, String> {
+    let database = open_database(settings)?;
+    let facts = database.inspect().map_err(|why| why.0)?;
+    let security = if facts.uses_tls { "with" } else { "without" };
+    report.ok(format!("PostgreSQL {} answers at {}, {security} TLS", facts.version, facts.host));
+    if !facts.has_fsync {
+        report.fail("fsync is off", "the database can lose commits in a power cut: set fsync = on".to_owned());
+    }
+    check_standby(&facts, settings.database_replication, report);
+    let identity = database.journal().identity().map_err(|why| why.0)?;
+    match &identity {
+        Some(Identity { halted: Some(reason), .. }) => report.fail("its cluster is halted", halted_advice(reason)),
+        Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
+        None if facts.may_create_schema => report.ok("it holds no cluster yet, and the user may create one"),
+        None => return Err("the user may not create the schema oncelog: grant it CREATE on the database".to_owned()),
+    }
+    Ok(identity)
+}
+
+pub(super) fn awaits_standby(facts: &ServerFacts) -> bool {
+    !facts.synchronous_standby_names.is_empty() && facts.synchronous_standbys == Some(0)
+}
+
+fn check_standby(facts: &ServerFacts, replication: DatabaseReplication, report: &mut Report<'_>) {
+    match (facts.synchronous_standby_names.is_empty(), replication) {
+        _ if awaits_standby(facts) => report.fail("no standby is synchronous now", AWAITS_STANDBY.to_owned()),
+        (false, _) => report.ok("commits wait for a synchronous standby"),
+        (true, DatabaseReplication::Standby) => report.fail(
+            "it has no synchronous standby",
+            "losing the database's machine would lose acknowledged records: set synchronous_standby_names, or set \
+             cluster.database_replication to storage or none"
+                .to_owned(),
+        ),
+        (true, DatabaseReplication::Storage) => {
+            report.ok("it has no standby, and its storage is declared to be replicated")
+        }
+        (true, DatabaseReplication::None) => {
+            report.note("it is not replicated, so it is the only copy of the newest records")
+        }
+    }
+}
+
+/// Uses each right that a broker needs, on an object outside every cluster's folder. Returns the folders.
+fn check_bucket(objects: &dyn Objects, report: &mut Report<'_>) -> Result<Vec<String>, Unavailable> {
+    let (folders, name) = (objects.folders()?, format!("doctor-{}", uuid::Uuid::new_v4()));
+    objects.put(&name, Bytes::from_static(PROBE))?;
+    let read = objects.get(&name, Some(8..14));
+    objects.delete(std::slice::from_ref(&name))?;
+    if read?.as_deref() != PROBE.get(8..14) {
+        return Err(Unavailable(
+            "the bucket does not return at once what was uploaded, which oncelog needs".to_owned(),
+        ));
+    }
+    report.ok("objects can be listed, uploaded, read in ranges and deleted");
+    Ok(folders)
+}

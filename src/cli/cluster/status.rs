@@ -1,0 +1,142 @@
+//! `oncelog cluster status`. It shows whichever of the database and the bucket answers, and fails if neither does.
+
+use serde::Serialize;
+
+use super::checks::{AWAITS_STANDBY, awaits_standby};
+use super::timestamp;
+use crate::cli::size;
+use crate::cli::table::{escape, json, table};
+use crate::config::Config;
+use crate::server::{BackEnds, open_database};
+use crate::store::cluster::backend::{SharedJournal, Unavailable};
+use crate::store::cluster::members::{Description, halted_advice};
+use crate::store::cluster::{Bucket, BucketUsage};
+
+#[derive(Serialize)]
+struct Status {
+    cluster_id: Option<String>,
+    database: Option<Database>,
+    bucket: Option<Stored>,
+    /// What needs an operator, one sentence each.
+    problems: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Database {
+    halted: Option<String>,
+    has_synchronous_standby: bool,
+    first_group: i64,
+    last_group: i64,
+    journal_bytes: u64,
+    members: Vec<Member>,
+}
+
+#[derive(Serialize)]
+struct Member {
+    node_id: i32,
+    is_leader: bool,
+    release: String,
+    group: i64,
+}
+
+#[derive(Serialize)]
+struct Stored {
+    /// The times of the retained checkpoints, oldest first.
+    checkpoints_unix_ms: Vec<i64>,
+    live_bytes: u64,
+    stored_bytes: u64,
+    missing_objects: usize,
+}
+
+pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
+    let (back_ends, mut problems) = (BackEnds::of(&config.cluster)?, Vec::new());
+    let database = database(&mut *(back_ends.connect)());
+    let (cluster_id, mut database) = noted(database, &mut problems).unzip();
+    let folders = noted(back_ends.objects.folders(), &mut problems);
+    let cluster_id = cluster_id.or_else(|| folders.as_ref()?.first().cloned());
+    let usage = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id).usage());
+    let bucket = usage.and_then(|usage| noted(usage, &mut problems)).map(stored);
+    if database.is_none() && bucket.is_none() {
+        return Err(problems.join("; "));
+    }
+    if let Some(Database { halted, members, .. }) = &database {
+        let has_leader = members.iter().any(|member| member.is_leader);
+        problems.extend(
+            halted.as_deref().map(halted_advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())),
+        );
+    }
+    if database.is_some()
+        && noted(open_database(&config.cluster)?.inspect(), &mut problems).is_some_and(|facts| awaits_standby(&facts))
+    {
+        database.iter_mut().for_each(|database| database.has_synchronous_standby = false);
+        problems.push(AWAITS_STANDBY.to_owned());
+    }
+    let missing = bucket.as_ref().map(|bucket| bucket.missing_objects).filter(|count| *count > 0);
+    problems.extend(missing.map(|count| format!("the bucket lacks {count} of the newest checkpoint's objects")));
+    let status = Status { cluster_id, database, bucket, problems };
+    if as_json { json(&status) } else { Ok(status.text()) }
+}
+
+fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Option<T> {
+    answer.inspect_err(|why| problems.push(why.to_string())).ok()
+}
+
+fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unavailable> {
+    let identity = journal.identity()?.ok_or_else(|| Unavailable("the database holds no cluster".to_owned()))?;
+    let (roster, bounds) = (journal.announce(None, false)?, journal.bounds()?);
+    let members = roster.members.iter().filter_map(|member| {
+        let Description { leads, position, release, .. } = Description::of(member)?;
+        Some(Member { node_id: member.node, is_leader: leads, release, group: position })
+    });
+    let database = Database {
+        members: members.collect(),
+        halted: roster.halted,
+        has_synchronous_standby: roster.has_synchronous_standby,
+        first_group: bounds.first.number,
+        last_group: bounds.last.number,
+        journal_bytes: bounds.bytes,
+    };
+    Ok((identity.id, database))
+}
+
+fn stored(BucketUsage { checkpoints, live_bytes, stored_bytes, missing }: BucketUsage) -> Stored {
+    let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
+    Stored { checkpoints_unix_ms, live_bytes, stored_bytes, missing_objects: missing }
+}
+
+impl Status {
+    fn text(&self) -> String {
+        let mut rows = Vec::new();
+        let mut row = |name: &str, value: String| rows.push(vec![name.to_owned(), escape(&value)]);
+        self.cluster_id.iter().for_each(|id| row("cluster", id.clone()));
+        if let Some(Database { members, first_group, last_group, journal_bytes, has_synchronous_standby, .. }) =
+            &self.database
+        {
+            for Member { node_id, is_leader, release, group } in members {
+                row(
+                    if *is_leader { "leader" } else { "follower" },
+                    format!("node {node_id}, oncelog {release}, at group {group}"),
+                );
+            }
+            row("journal", format!("groups {first_group} to {last_group}, {}", size::decimal(*journal_bytes)));
+            row("standby", if *has_synchronous_standby { "synchronous" } else { "none is synchronous" }.to_owned());
+        }
+        if let Some(Stored { checkpoints_unix_ms: times, live_bytes, stored_bytes, .. }) = &self.bucket {
+            let span = times.first().zip(times.last()).map(|(first, last)| [*first, *last].map(timestamp));
+            row(
+                "checkpoints",
+                span.map_or("none".to_owned(), |[first, last]| format!("{}, from {first} to {last}", times.len())),
+            );
+            row(
+                "bucket",
+                format!(
+                    "{} stored, {} of it in the newest checkpoint",
+                    size::decimal(*stored_bytes),
+                    size::decimal(*live_bytes)
+                ),
+            );
+        }
+        self.problems.iter().for_each(|problem| row("problem", problem.clone()));
+        table(&rows)
+    }
+}

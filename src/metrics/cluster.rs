@@ -1,0 +1,151 @@
+//! The lead, the journal in the database, the cache and the bucket. These series exist only in cluster mode.
+
+use std::time::Duration;
+
+use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
+
+use super::labels::{BucketBytes, BucketOperation, CallResult};
+use super::series::{Counters, Gauges, Registrar};
+use super::{BUCKETS, Metrics, count, seconds};
+use crate::config::{self, DatabaseReplication};
+
+const GROUP_BUCKETS: &[f64] = &[256.0, 1_024.0, 4_096.0, 16_384.0, 65_536.0, 262_144.0, 1_048_576.0, 4_194_304.0];
+
+#[derive(Debug)]
+pub(super) struct Cluster {
+    leader: IntGauge,
+    members: IntGauge,
+    halted: IntGauge,
+    standby_missing: IntGauge,
+    wants_standby: bool,
+    claims: IntCounter,
+    confirms: Histogram,
+    group_bytes: Histogram,
+    failed_appends: IntCounter,
+    resent_groups: IntCounter,
+    journal_bytes: IntGauge,
+    follower_lag: Gauge,
+    checkpoint: Gauge,
+    cache_bytes: IntGauge,
+    cache_misses: IntCounter,
+    lost_pieces: IntCounter,
+    bucket_requests: Counters<(BucketOperation, CallResult)>,
+    uploaded: IntCounter,
+    downloaded: IntCounter,
+    bucket_bytes: Gauges<BucketBytes>,
+}
+
+/// The counts are totals since startup.
+#[derive(Debug, Clone, Copy)]
+pub struct ClusterGauges {
+    pub cache_bytes: u64,
+    pub cache_misses: u64,
+    pub lost_pieces: u64,
+    pub resent_groups: u64,
+    pub checkpoint_wall_ms: Option<i64>,
+}
+
+impl Cluster {
+    pub(super) fn new(registrar: &Registrar, settings: &config::Cluster) -> Result<Self, Error> {
+        let gauge = |name: &str, help| registrar.int_gauge(&format!("cluster_{name}"), help);
+        let counter = |name: &str, help| registrar.counter(&format!("cluster_{name}_total"), help);
+        let checkpoint = "When the newest checkpoint in the bucket was taken, as a Unix timestamp; 0 if there is none";
+        Ok(Self {
+            leader: gauge("leader", "1 while this broker leads and reaches the database")?,
+            members: gauge("members", "Node ids that have announced themselves within five seconds")?,
+            halted: gauge("halted", "1 while the cluster is halted and needs a restore")?,
+            standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
+            wants_standby: settings.database_replication == DatabaseReplication::Standby,
+            claims: counter("claims", "Times this broker has taken the lead")?,
+            confirms: registrar.histogram("cluster_confirm_duration_seconds", "Time for the database to confirm a group", BUCKETS)?,
+            group_bytes: registrar.histogram("cluster_group_bytes", "Size of the groups that were confirmed", GROUP_BUCKETS)?,
+            failed_appends: counter("failed_appends", "Appends that the database has refused or not confirmed")?,
+            resent_groups: counter("resent_groups", "Confirmed groups that the database had lost, and that were appended again")?,
+            journal_bytes: gauge("journal_bytes", "Space that the journal takes in the database, as its leader measures it")?,
+            follower_lag: registrar.gauge("cluster_follower_lag_seconds", "Age of the last group when this follower read it")?,
+            checkpoint: registrar.gauge("cluster_checkpoint_timestamp_seconds", checkpoint)?,
+            cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
+            cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
+            lost_pieces: counter("lost_pieces", "Downloads that found their object missing or wrong")?,
+            bucket_requests: registrar.pairs("cluster_bucket_requests_total", "Calls to the bucket", ["operation", "result"])?,
+            uploaded: counter("uploaded_bytes", "Bytes uploaded to the bucket")?,
+            downloaded: counter("downloaded_bytes", "Bytes downloaded from the bucket")?,
+            bucket_bytes: registrar.gauges(
+                "cluster_bucket_bytes",
+                "Size of the newest checkpoint's files (live) and of all objects (stored), as the leader has last seen them",
+                "state",
+            )?,
+        })
+    }
+}
+
+/// Only one thread at a time reports a total.
+fn raise(counter: &IntCounter, total: u64) {
+    counter.inc_by(total.saturating_sub(counter.get()));
+}
+
+impl Metrics {
+    pub fn claimed(&self) {
+        self.cluster.iter().for_each(|cluster| {
+            cluster.claims.inc();
+            cluster.follower_lag.set(0.0);
+        });
+    }
+
+    pub fn set_leading(&self, is_leading: bool, journal_bytes: u64) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.leader.set(is_leading.into());
+        cluster.journal_bytes.set(count(journal_bytes));
+    }
+
+    pub fn set_roster(&self, members: usize, is_halted: bool, has_synchronous_standby: bool) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.members.set(count(members as u64));
+        cluster.halted.set(is_halted.into());
+        cluster.standby_missing.set((cluster.wants_standby && !has_synchronous_standby).into());
+    }
+
+    /// For a broker that cannot join the cluster, and so reads no roster.
+    pub fn set_halted(&self, is_halted: bool) {
+        self.cluster.iter().for_each(|cluster| cluster.halted.set(is_halted.into()));
+    }
+
+    pub fn set_cluster(&self, gauges: &ClusterGauges) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.cache_bytes.set(count(gauges.cache_bytes));
+        cluster.checkpoint.set(gauges.checkpoint_wall_ms.map_or(0.0, seconds));
+        raise(&cluster.cache_misses, gauges.cache_misses);
+        raise(&cluster.lost_pieces, gauges.lost_pieces);
+        raise(&cluster.resent_groups, gauges.resent_groups);
+    }
+
+    pub fn set_follower_lag(&self, lag_ms: i64) {
+        self.cluster.iter().for_each(|cluster| cluster.follower_lag.set(seconds(lag_ms)));
+    }
+
+    pub fn group_confirmed(&self, bytes: usize, took: Duration) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.confirms.observe(took.as_secs_f64());
+        cluster.group_bytes.observe(u32::try_from(bytes).unwrap_or(u32::MAX).into());
+    }
+
+    pub fn append_failed(&self) {
+        self.cluster.iter().for_each(|cluster| cluster.failed_appends.inc());
+    }
+
+    /// Counts a call that has moved `bytes`, or that has failed.
+    pub fn bucket_called(&self, operation: BucketOperation, bytes: Option<usize>) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.bucket_requests.inc((operation, if bytes.is_some() { CallResult::Ok } else { CallResult::Failed }));
+        let moved = if operation == BucketOperation::Put { &cluster.uploaded } else { &cluster.downloaded };
+        moved.inc_by(bytes.unwrap_or(0) as u64);
+    }
+
+    pub fn set_bucket_live_bytes(&self, bytes: u64) {
+        self.cluster.iter().for_each(|cluster| cluster.bucket_bytes.set(BucketBytes::Live, count(bytes)));
+    }
+
+    pub fn set_bucket_stored_bytes(&self, bytes: u64) {
+        self.cluster.iter().for_each(|cluster| cluster.bucket_bytes.set(BucketBytes::Stored, count(bytes)));
+    }
+}

@@ -1,0 +1,121 @@
+//! Takes a leader's checkpoints when they are due. After each it trims the journal, and now and then it collects garbage.
+
+use std::sync::Arc;
+
+use super::Leadership;
+use crate::engine::Now;
+use crate::metrics::Metrics;
+use crate::store::StoreError;
+use crate::store::cluster::backend::Position;
+use crate::store::cluster::{Checkpoint, Finished};
+
+/// The database holds two to three intervals, and a fourth is written during a slow upload. So an interval ends after this
+/// share of the journal's limit, or after [`MAX_INTERVAL_BYTES`].
+const INTERVAL_DIVISOR: u64 = 6;
+const MAX_INTERVAL_BYTES: u64 = 1 << 30;
+/// The interval while the journal is above half of its limit.
+const URGENT_MS: i64 = 5_000;
+/// This many checkpoints without a change have emptied all tables of the journal. The next are taken hourly.
+const IDLE_CHECKPOINTS: u32 = 3;
+const IDLE_MS: i64 = 3_600_000;
+const COLLECT_MS: i64 = 600_000;
+const RETRY_MS: u64 = 1_000;
+const POLL_MS: u64 = 50;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Schedule {
+    pub interval_ms: i64,
+    pub journal_bytes: u64,
+    pub history_ms: i64,
+}
+
+pub struct Checkpointer {
+    leadership: Arc<Leadership>,
+    schedule: Schedule,
+    metrics: Arc<Metrics>,
+    running: Option<Checkpoint>,
+    /// When the last cut was taken, and how many bytes were appended and how many changes were made before it.
+    last_cut: (i64, u64, Option<u64>),
+    unchanged: u32,
+    untrimmed: Option<Position>,
+    uncollected: Option<Finished>,
+    collect_mono_ms: i64,
+}
+
+impl Checkpointer {
+    /// The last checkpoint may be an earlier leader's. Its age counts, so that frequent take-overs cannot put the next off.
+    pub fn new(leadership: Arc<Leadership>, schedule: Schedule, metrics: Arc<Metrics>, now: Now) -> Self {
+        let last = leadership.writer.mirror().counts().last_checkpoint;
+        let age_ms = last.map_or(IDLE_MS, |last| now.wall_ms.saturating_sub(last.wall_ms).clamp(0, IDLE_MS));
+        Self {
+            leadership,
+            schedule,
+            metrics,
+            running: None,
+            last_cut: (now.mono_ms - age_ms, 0, None),
+            unchanged: 0,
+            untrimmed: None,
+            uncollected: None,
+            collect_mono_ms: now.mono_ms,
+        }
+    }
+
+    /// Runs one step if any is due, and returns the pause before the next call. After an error the process must restart.
+    pub fn step(&mut self, now: Now) -> Result<u64, StoreError> {
+        match self.try_step(now) {
+            Err(StoreError::Busy(why) | StoreError::Full(why) | StoreError::Damaged(why)) => {
+                self.leadership.set_checkpoint_problem(Some(why));
+                Ok(RETRY_MS)
+            }
+            stepped => stepped,
+        }
+    }
+
+    fn try_step(&mut self, now: Now) -> Result<u64, StoreError> {
+        let writer = &self.leadership.writer;
+        if let Some(running) = &mut self.running {
+            let Some(finished) = running.step(writer)? else { return Ok(0) };
+            tracing::debug!(position = finished.at.number, bytes = finished.live_bytes, "checkpoint taken");
+            self.leadership.set_checkpoint_problem(None);
+            self.metrics.set_bucket_live_bytes(finished.live_bytes);
+            (self.running, self.untrimmed) = (None, Some(finished.at));
+            self.uncollected = (now.mono_ms >= self.collect_mono_ms).then_some(finished);
+            return Ok(0);
+        }
+        // An outage is left to the appends to report.
+        let is_trimmed = self.untrimmed.is_none_or(|at| writer.trim(at) == Ok(true));
+        self.untrimmed.take_if(|_| is_trimmed);
+        if let Some(finished) = self.uncollected.take() {
+            self.collect(&finished, now);
+        }
+        if !self.is_due(now) {
+            return Ok(if is_trimmed { POLL_MS } else { RETRY_MS });
+        }
+        let (writer, (.., changes_before)) = (&self.leadership.writer, self.last_cut);
+        let (appended, changes) = (writer.appended_bytes(), Some(writer.changes()));
+        self.running = Some(Checkpoint::begin(writer)?);
+        self.unchanged = if changes == changes_before { self.unchanged.saturating_add(1) } else { 0 };
+        self.last_cut = (now.mono_ms, appended, changes);
+        Ok(0)
+    }
+
+    fn collect(&mut self, finished: &Finished, now: Now) {
+        self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
+        match finished.collect_garbage(&self.leadership.writer) {
+            Ok(collected) => self.metrics.set_bucket_stored_bytes(collected.stored_bytes),
+            Err(error) => tracing::warn!(%error, "unused objects stay in the bucket until a later checkpoint"),
+        }
+    }
+
+    fn is_due(&self, now: Now) -> bool {
+        let (writer, (cut_mono_ms, appended, changes)) = (&self.leadership.writer, self.last_cut);
+        let Schedule { interval_ms, journal_bytes, history_ms } = self.schedule;
+        let interval_ms = match self.unchanged >= IDLE_CHECKPOINTS && changes == Some(writer.changes()) {
+            _ if writer.journal_bytes() > journal_bytes / 2 => interval_ms.min(URGENT_MS),
+            true => interval_ms.max(IDLE_MS.min(history_ms / 4)),
+            false => interval_ms,
+        };
+        now.mono_ms - cut_mono_ms >= interval_ms
+            || writer.appended_bytes() - appended >= (journal_bytes / INTERVAL_DIVISOR).min(MAX_INTERVAL_BYTES)
+    }
+}

@@ -1,0 +1,110 @@
+//! Counts the appends to the database and the requests to the bucket.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::clock::Clock;
+use crate::metrics::{BucketOperation, Metrics};
+use crate::store::cluster::Connect;
+use crate::store::cluster::backend::{
+    Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+};
+
+struct Metered<T> {
+    inner: T,
+    metrics: Arc<Metrics>,
+    clock: Clock,
+}
+
+pub fn metered_journal(connect: Connect, metrics: &Arc<Metrics>, clock: &Clock) -> Connect {
+    let (metrics, clock) = (Arc::clone(metrics), clock.clone());
+    Arc::new(move || Box::new(Metered { inner: connect(), metrics: Arc::clone(&metrics), clock: clock.clone() }))
+}
+
+pub fn metered_objects(inner: Arc<dyn Objects>, metrics: &Arc<Metrics>, clock: &Clock) -> Arc<dyn Objects> {
+    Arc::new(Metered { inner, metrics: Arc::clone(metrics), clock: clock.clone() })
+}
+
+impl SharedJournal for Metered<Box<dyn SharedJournal>> {
+    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+        self.inner.identity()
+    }
+
+    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.inner.create(id, first)
+    }
+
+    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.inner.recreate(id, first)
+    }
+
+    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+        let (began, appended) = (self.clock.exact(), self.inner.append(after, row));
+        match appended {
+            Ok(true) => self.metrics.group_confirmed(row.body.len(), self.clock.exact().saturating_sub(began)),
+            Ok(false) | Err(_) => self.metrics.append_failed(),
+        }
+        appended
+    }
+
+    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+        self.inner.read(after)
+    }
+
+    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.inner.contains(at)
+    }
+
+    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+        self.inner.bounds()
+    }
+
+    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.inner.trim(at)
+    }
+
+    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+        self.inner.announce(me, leads)
+    }
+
+    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
+        self.inner.halt(reason)
+    }
+}
+
+impl Metered<Arc<dyn Objects>> {
+    fn count<T>(
+        &self,
+        operation: BucketOperation,
+        bytes: usize,
+        answer: Result<T, Unavailable>,
+    ) -> Result<T, Unavailable> {
+        self.metrics.bucket_called(operation, answer.is_ok().then_some(bytes));
+        answer
+    }
+}
+
+impl Objects for Metered<Arc<dyn Objects>> {
+    fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
+        self.count(BucketOperation::Put, bytes.len(), self.inner.put(name, bytes))
+    }
+
+    fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
+        let answer = self.inner.get(name, range);
+        self.count(BucketOperation::Get, answer.iter().flatten().map(Bytes::len).sum(), answer)
+    }
+
+    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+        self.count(BucketOperation::List, 0, self.inner.list(folder))
+    }
+
+    fn folders(&self) -> Result<Vec<String>, Unavailable> {
+        self.count(BucketOperation::List, 0, self.inner.folders())
+    }
+
+    fn delete(&self, names: &[String]) -> Result<(), Unavailable> {
+        if names.is_empty() { Ok(()) } else { self.count(BucketOperation::Delete, 0, self.inner.delete(names)) }
+    }
+}

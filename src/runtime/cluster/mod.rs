@@ -1,0 +1,61 @@
+//! Says when the steps of `store::cluster` are due. The server's threads and the simulator call these types, which start no
+//! thread themselves.
+//!
+//! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
+//! - [`Leadership`] is what the running broker knows about its lead.
+//! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
+
+mod candidate;
+mod checkpointer;
+mod leadership;
+mod metered;
+
+use std::time::Duration;
+
+pub use candidate::{Candidacy, Candidate};
+pub use checkpointer::{Checkpointer, Schedule};
+pub use leadership::Leadership;
+pub use metered::{metered_journal, metered_objects};
+
+use crate::clock::Clock;
+use crate::engine::Now;
+use crate::metrics::{ClusterGauges, Metrics};
+use crate::store::cluster::backend::Roster;
+use crate::store::cluster::{Mirror, Timing};
+
+/// The time of a real process. Leases follow the system's clock even where a test sets the broker's.
+pub struct RealTiming {
+    system: Clock,
+    wall: Clock,
+}
+
+impl RealTiming {
+    pub fn new(wall: Clock) -> Self {
+        Self { system: Clock::system(), wall }
+    }
+}
+
+impl Timing for RealTiming {
+    fn now(&self) -> Now {
+        Now { mono_ms: self.system.mono_ms(), wall_ms: self.wall.wall_ms() }
+    }
+
+    fn pause(&self, ms: u64) {
+        std::thread::sleep(Duration::from_millis(ms));
+    }
+}
+
+/// Exports what leaders and followers both know.
+fn report(mirror: &Mirror, roster: Option<&Roster>, metrics: &Metrics) {
+    let counts = mirror.counts();
+    metrics.set_cluster(&ClusterGauges {
+        cache_bytes: counts.cache_bytes,
+        cache_misses: counts.misses,
+        lost_pieces: counts.lost_pieces,
+        resent_groups: counts.resent_groups,
+        checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
+    });
+    if let Some(roster) = roster {
+        metrics.set_roster(roster.members.len(), roster.halted.is_some(), roster.has_synchronous_standby);
+    }
+}

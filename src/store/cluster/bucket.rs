@@ -1,0 +1,126 @@
+//! The objects of one cluster: `ID/data/…` holds pieces, and `ID/checkpoints/…` manifests. No object ever changes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::backend::{Objects, Position, Unavailable};
+use super::format::{ObjectName, Piece, Retained, numbers};
+use super::manifest::Manifest;
+use super::spans::length;
+use crate::store::StoreError;
+
+#[derive(Clone)]
+pub struct Bucket {
+    objects: Arc<dyn Objects>,
+    id: String,
+}
+
+/// What a cluster keeps in the bucket.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct BucketUsage {
+    /// The retained checkpoints, oldest first.
+    pub checkpoints: Vec<Retained>,
+    /// The size of the newest one's files.
+    pub live_bytes: u64,
+    /// The size of all objects with pieces.
+    pub stored_bytes: u64,
+    /// The number of objects that the newest checkpoint names and the bucket lacks.
+    pub missing: usize,
+}
+
+impl Bucket {
+    pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
+        Self { objects, id: id.to_owned() }
+    }
+
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn data_name(&self, name: &ObjectName) -> String {
+        format!("{}/data/{name}", self.id)
+    }
+
+    fn manifest_name(&self, at: &Position) -> String {
+        format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
+    }
+
+    pub(super) fn put_data(&self, name: &ObjectName, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.data_name(name), bytes)
+    }
+
+    /// Downloads and verifies a piece. An object that is missing or wrong is `Damaged`.
+    pub(super) fn piece(&self, piece: &Piece) -> Result<Bytes, StoreError> {
+        let range = u64::from(piece.offset)..u64::from(piece.offset) + u64::from(piece.length);
+        self.verified(piece, self.objects.get(&self.data_name(&piece.object), Some(range))?)
+    }
+
+    pub(super) fn object(&self, name: &ObjectName) -> Result<Option<Bytes>, Unavailable> {
+        self.objects.get(&self.data_name(name), None)
+    }
+
+    pub(super) fn verified(&self, piece: &Piece, bytes: Option<Bytes>) -> Result<Bytes, StoreError> {
+        let damaged = |why| Err(StoreError::Damaged(format!("object {} {why}", self.data_name(&piece.object))));
+        match bytes {
+            Some(bytes) if u32::try_from(bytes.len()) == Ok(piece.length) && crc32c::crc32c(&bytes) == piece.crc => {
+                Ok(bytes)
+            }
+            Some(_) => damaged("in the bucket does not match its checksum"),
+            None => damaged("is missing from the bucket"),
+        }
+    }
+
+    /// Returns the objects with pieces, each with its size. Names of another form are not ours.
+    pub(super) fn data(&self) -> Result<Vec<(ObjectName, u64)>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/data", self.id))?;
+        Ok(listed.iter().filter_map(|object| Some((ObjectName::parse(&object.name)?, object.bytes))).collect())
+    }
+
+    pub(super) fn delete_data(&self, names: &[ObjectName]) -> Result<(), Unavailable> {
+        self.objects.delete(&names.iter().map(|name| self.data_name(name)).collect::<Vec<String>>())
+    }
+
+    /// Returns the positions of all manifests, oldest first.
+    pub fn manifests(&self) -> Result<Vec<Position>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/checkpoints", self.id))?;
+        let positions = listed.iter().filter_map(|object| numbers(&object.name));
+        Ok(positions.map(|[number, writer, lap]| Position { number, writer, lap }).collect())
+    }
+
+    /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
+    pub(super) fn manifest(&self, at: Position) -> Result<Manifest, StoreError> {
+        let name = self.manifest_name(&at);
+        let bytes = self.objects.get(&name, None)?;
+        Manifest::decode(
+            &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
+            at,
+        )
+    }
+
+    pub(super) fn put_manifest(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(&at), manifest.encode(at))
+    }
+
+    pub(super) fn delete_manifests(&self, positions: &[Position]) -> Result<(), Unavailable> {
+        self.objects.delete(&positions.iter().map(|at| self.manifest_name(at)).collect::<Vec<String>>())
+    }
+
+    /// Compares a manifest with the objects that are there.
+    pub(super) fn usage_of(&self, manifest: &Manifest) -> Result<BucketUsage, Unavailable> {
+        let (data, mut named) = (self.data()?, manifest.objects());
+        data.iter().for_each(|(name, _)| _ = named.remove(name));
+        Ok(BucketUsage {
+            checkpoints: manifest.checkpoints.clone(),
+            live_bytes: manifest.pieces().map(|span| length(&span.range)).sum(),
+            stored_bytes: data.iter().map(|(_, bytes)| bytes).sum(),
+            missing: named.len(),
+        })
+    }
+
+    /// Reads the newest manifest and lists all objects.
+    pub fn usage(&self) -> Result<BucketUsage, StoreError> {
+        let Some(newest) = self.manifests()?.pop() else { return Ok(BucketUsage::default()) };
+        Ok(self.usage_of(&self.manifest(newest)?)?)
+    }
+}

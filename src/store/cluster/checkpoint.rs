@@ -1,0 +1,281 @@
+//! A checkpoint copies the state at one position to the bucket, so that the journal before it can be trimmed.
+//!
+//! 1. **Cut.** Under the lock of the state, mark the queue, list the files, and hold the chunks that no piece covers.
+//!    Then bring the replica to that point and copy it within the cache.
+//! 2. **Upload** the held bytes, also those of files that were removed meanwhile, and send a `Stored` entry for each piece.
+//! 3. **Confirm** those entries, and only then upload the manifest. Every broker past them names the same objects, whether
+//!    it has started from this manifest or not. Garbage collection relies on that.
+//! 4. **Retain** it, by confirming the new list of checkpoints.
+
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::IS_SMALL;
+use super::backend::Position;
+use super::cache::{Local, as_usize};
+use super::format::{Entry, ObjectName, Piece, Retained};
+use super::garbage::retain;
+use super::manifest::{ListedFile, Manifest};
+use super::members::halted_advice;
+use super::mirror::State;
+use super::node::{INLINE_BYTES, read_held};
+use super::packing::{OBJECT_BYTES, into_objects, new_ranges, pack, sparse_objects};
+use super::spans::{Spans, length};
+use super::writer::Writer;
+use crate::engine::sort_by_key;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::names::META;
+use crate::store::{StoreError, parallel};
+
+/// How many objects one step uploads side by side. Each is in memory meanwhile.
+const UPLOADS: usize = if IS_SMALL { 1 } else { 3 };
+
+/// A checkpoint under way. A leader runs one at a time.
+pub struct Checkpoint {
+    manifest: Manifest,
+    floor: ObjectName,
+    wall_ms: i64,
+    cut_before: Position,
+    /// The contents of the objects that are still to be uploaded, the next one last.
+    objects: Vec<Vec<Part>>,
+}
+
+/// A checkpoint that is retained.
+#[derive(Debug, Clone)]
+pub struct Finished {
+    pub at: Position,
+    /// The confirmed list of checkpoints.
+    pub checkpoints: Vec<Retained>,
+    /// The size of all files.
+    pub live_bytes: u64,
+}
+
+/// A range of a file that becomes a piece.
+struct Part {
+    /// The file's index in the manifest, or `None` for `meta.db`.
+    file: Option<usize>,
+    range: Range<u64>,
+    from: Origin,
+}
+
+enum Origin {
+    Held(Spans<Local>),
+    /// An object that is mostly unused.
+    Piece(Piece),
+}
+
+fn unreadable(error: io::Error) -> StoreError {
+    StoreError::from_write("a checkpoint", &error)
+}
+
+impl Checkpoint {
+    /// Takes the cut. After `Busy` the leader can go on, and try again later.
+    pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
+        check_newest_manifest(writer)?;
+        let (mirror, wall_ms) = (&writer.mirror, writer.mirror.setup.timing.now().wall_ms);
+        let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
+        let mut replica = mirror.replica.lock();
+        let mut state = mirror.state.lock();
+        state.queue.push(None);
+        let (commits, floor) = (state.take_unfolded(), writer.floor());
+        let (mut manifest, mut parts, small) = list_files(&state);
+        drop(state);
+        replica.apply(&commits)?;
+        replica.verify()?;
+        let meta = copy_meta(writer).map_err(unreadable)?;
+        drop(replica);
+        for (file, length, held) in small {
+            let mut bytes = Vec::new();
+            read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
+            manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
+        }
+        parts.extend(repacked(&mut manifest, &parts));
+        // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
+        let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
+        objects.extend(into_objects(parts, |part| length(&part.range)).into_iter().rev());
+        Ok(Self { manifest, floor, wall_ms, cut_before, objects })
+    }
+
+    /// Uploads the next objects, or finishes the checkpoint. After `Busy` the step can be repeated.
+    pub fn step(&mut self, writer: &Writer) -> Result<Option<Finished>, StoreError> {
+        writer.check()?;
+        if self.objects.is_empty() {
+            return self.finish(writer).map(Some);
+        }
+        if is_in(Bug::CutHoldsNothing) {
+            self.forget_removed(writer);
+        }
+        let next = self.objects.split_off(self.objects.len().saturating_sub(UPLOADS));
+        let mut outcome = Ok(None);
+        for (uploaded, parts) in parallel::map(next, |parts| (upload(writer, &parts), parts)) {
+            match uploaded {
+                Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,
+                Err(error) => {
+                    self.objects.push(parts);
+                    outcome = Err(error);
+                }
+            }
+        }
+        outcome
+    }
+
+    fn forget_removed(&mut self, writer: &Writer) {
+        let (state, files) = (writer.mirror.state.lock(), &self.manifest.files);
+        let exists = |part: &Part| {
+            part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.node(it.number).is_some())
+        };
+        self.objects.iter_mut().for_each(|parts| parts.retain(exists));
+    }
+
+    /// The number of objects that are still to be uploaded.
+    pub fn remaining(&self) -> usize {
+        self.objects.len()
+    }
+
+    fn record(&mut self, writer: &Writer, file: Option<usize>, piece: Piece) -> Result<(), StoreError> {
+        let Some(listed) = file.and_then(|file| self.manifest.files.get_mut(file)) else {
+            self.manifest.meta.put(piece.range(), piece);
+            return Ok(());
+        };
+        Arc::make_mut(&mut listed.pieces).put(piece.range(), piece);
+        let mut state = writer.mirror.state.lock();
+        // What was truncated since the cut must not come back.
+        let intact = state.directory.node(listed.number).map_or(0, |node| node.content.lock().intact);
+        let used =
+            piece.at..if is_in(Bug::TruncatedBytesStored) { piece.range().end } else { piece.range().end.min(intact) };
+        if used.is_empty() {
+            return Ok(());
+        }
+        state.send(Entry::Stored { file: listed.number, used, piece }).map_err(unreadable)
+    }
+
+    fn finish(&mut self, writer: &Writer) -> Result<Finished, StoreError> {
+        if !(is_in(Bug::ManifestBeforeStored) && writer.last_cut() != self.cut_before) {
+            writer.confirm()?;
+        }
+        let (mirror, at) = (&writer.mirror, writer.last_cut());
+        if self.manifest.checkpoints.last().is_none_or(|last| last.at != at) {
+            self.manifest.checkpoints.push(Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false });
+            retain(&mut self.manifest.checkpoints, mirror.setup.limits.history_ms);
+        }
+        mirror.bucket.put_manifest(at, &self.manifest)?;
+        let checkpoints = self.manifest.checkpoints.clone();
+        mirror.state.lock().send(Entry::Checkpoints(checkpoints.clone())).map_err(unreadable)?;
+        writer.confirm()?;
+        Ok(Finished { at, checkpoints, live_bytes: self.manifest.pieces().map(|span| length(&span.range)).sum() })
+    }
+}
+
+/// A manifest that this journal does not lead to means that the database went back, or that a copy of it uses this bucket.
+/// Going on would delete the other history's objects.
+fn check_newest_manifest(writer: &Writer) -> Result<(), StoreError> {
+    let Some(newest) = writer.mirror.bucket.manifests()?.pop() else { return Ok(()) };
+    let mut control = writer.control.lock();
+    if control.contains(newest)? || newest.number < control.bounds()?.first.number {
+        return Ok(());
+    }
+    let reason = format!("the bucket's checkpoint {} does not belong to this database's journal", newest.number);
+    control.halt(&reason)?;
+    writer.end(&halted_advice(&reason));
+    writer.check()
+}
+
+/// A file's index in the manifest, its length and its bytes.
+type SmallFile = (usize, u64, Spans<Local>);
+
+/// Returns the manifest without the new pieces, the parts for those, and the files that the manifest holds itself.
+fn list_files(state: &State) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
+    let (directory, mut files, mut parts, mut small) = (&state.directory, Vec::new(), Vec::new(), Vec::new());
+    for (dir, name, node) in
+        directory.dirs().iter().flat_map(|(dir, files)| files.iter().map(move |(name, node)| (dir, name, node)))
+    {
+        let mut content = node.content.lock();
+        content.intact = content.sent;
+        if content.sent < INLINE_BYTES && content.pieces.all().is_empty() {
+            small.push((files.len(), content.sent, content.local.clone()));
+        } else {
+            let part = |range| Part { file: Some(files.len()), from: Origin::Held(content.local.part(&range)), range };
+            parts.extend(new_ranges(&content).into_iter().map(part));
+        }
+        let (number, modified_ms, pieces) = (node.number, content.modified_ms, Arc::clone(&content.pieces));
+        files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
+    }
+    let (checkpoints, dirs) = (state.checkpoints.clone(), directory.dirs().keys().cloned().collect());
+    (Manifest { checkpoints, next_file: directory.next_file, meta: Spans::default(), dirs, files }, parts, small)
+}
+
+/// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded.
+fn copy_meta(writer: &Writer) -> io::Result<Vec<Part>> {
+    let cache = &writer.mirror.cache;
+    let file = cache.disk.open(Path::new(META)).map_err(|error| cache.failed(error))?;
+    let size = file.size().map_err(|error| cache.failed(error))?;
+    let step = if IS_SMALL { 20 * OBJECT_BYTES } else { OBJECT_BYTES };
+    let part = |start: u64| {
+        let (range, mut held) = (start..size.min(start + step), Spans::default());
+        let mut bytes = vec![0; as_usize(length(&range))];
+        match file.read_at(&mut bytes, start).map_err(|error| cache.failed(error))? {
+            read if read < bytes.len() => return Err(cache.failed(io::ErrorKind::UnexpectedEof.into())),
+            _ => held.put(range.clone(), Local::Chunk(cache.chunk(start, &[IoSlice::new(&bytes)])?)),
+        }
+        Ok(Part { file: None, range, from: Origin::Held(held) })
+    };
+    (0..size).step_by(as_usize(step)).map(part).collect()
+}
+
+/// Returns the parts that empty the sparse objects. The pieces that `new` replaces leave the manifest first.
+fn repacked(manifest: &mut Manifest, new: &[Part]) -> Vec<Part> {
+    for Part { file, range, .. } in new {
+        let replaced = file
+            .and_then(|file| manifest.files.get_mut(file))
+            .filter(|file| !file.pieces.overlapping(range).is_empty());
+        replaced.into_iter().for_each(|file| Arc::make_mut(&mut file.pieces).remove(range.clone()));
+    }
+    let (sparse, mut parts) = (sparse_objects(&manifest.files), Vec::new());
+    for (file, listed) in manifest.files.iter().enumerate() {
+        let spans = listed.pieces.all().iter().filter(|span| sparse.contains(&span.value.object));
+        parts.extend(spans.map(|span| Part {
+            file: Some(file),
+            range: span.range.clone(),
+            from: Origin::Piece(span.value),
+        }));
+    }
+    sort_by_key(&mut parts, |part| if let Origin::Piece(piece) = part.from { Some(piece.object) } else { None });
+    parts
+}
+
+/// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
+fn upload(writer: &Writer, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+    let bucket = &writer.mirror.bucket;
+    let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
+    let (mut source, mut included): (Option<(ObjectName, Option<Bytes>)>, Vec<&Part>) = (None, Vec::new());
+    for part in parts {
+        match &part.from {
+            Origin::Held(held) => read_held(held, &part.range, &mut bytes).map_err(unreadable)?,
+            Origin::Piece(piece) => {
+                if source.as_ref().is_none_or(|(name, _)| *name != piece.object) {
+                    source = Some((piece.object, bucket.object(&piece.object)?));
+                }
+                let object = source.as_ref().and_then(|(_, object)| object.as_ref());
+                let within = as_usize(piece.offset.into())..as_usize(u64::from(piece.offset) + u64::from(piece.length));
+                let own = object.filter(|object| within.end <= object.len()).map(|object| object.slice(within));
+                let Ok(own) = bucket.verified(piece, own) else { continue };
+                bytes.extend_from_slice(
+                    &own.slice(as_usize(part.range.start - piece.at)..as_usize(part.range.end - piece.at)),
+                );
+            }
+        }
+        included.push(part);
+    }
+    drop(source);
+    // No cut can come before the pieces are recorded, so the name need not stay open.
+    let name = writer.open_name().1;
+    let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone()));
+    if !included.is_empty() {
+        bucket.put_data(&name, bytes.into())?;
+    }
+    Ok(included.iter().map(|part| part.file).zip(pieces).collect())
+}

@@ -1,0 +1,380 @@
+//! The leader's [`Disk`]. Directories and the files in them are replicated, and top-level files stay in the cache.
+//!
+//! A change of a name is sent at once. A flush sends a file's bytes, and does not wait until they are confirmed: the
+//! journal keeps the order, and group commit confirms before anything is answered or read.
+
+use std::io::{self, ErrorKind, IoSlice};
+use std::os::fd::BorrowedFd;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::IS_SMALL;
+use super::cache::{CHUNKS, Local, as_usize};
+use super::downloads::as_io;
+use super::format::Entry;
+use super::mirror::Mirror;
+use super::node::{Node, Source, read_held};
+use super::packing::{OBJECT_BYTES, pack};
+use super::writer::{GROUP_BYTES, Writer};
+use crate::engine::sort_by;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX};
+
+/// A long write is sent in parts of this size, so that other entries can pass.
+const PART_BYTES: u64 = if IS_SMALL { 300 } else { 256 << 10 };
+/// A read of this size is taken for that of a consumer or a scan.
+const SEQUENTIAL_BYTES: usize = 32 << 10;
+
+pub struct ClusterDisk(Arc<Writer>);
+
+struct Handle {
+    writer: Arc<Writer>,
+    node: Arc<Node>,
+    sending: Sending,
+}
+
+/// How a flush sends a file's bytes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sending {
+    /// In one entry, so that no index is torn.
+    Whole,
+    /// In parts. Recovery truncates a segment's torn end, and removes an unfinished file.
+    InParts,
+    /// Through the bucket, unless they are few.
+    Bulk,
+}
+
+/// Where a path leads.
+enum Place<'a> {
+    Cache,
+    Dir(&'a str),
+    File(&'a str),
+}
+
+fn text(path: &Path) -> io::Result<&str> {
+    Ok(path.to_str().ok_or(ErrorKind::InvalidFilename)?)
+}
+
+impl ClusterDisk {
+    pub fn new(writer: Arc<Writer>) -> Self {
+        Self(writer)
+    }
+
+    #[cfg(simulator)]
+    pub fn sent_bytes(&self, path: &str) -> io::Result<u64> {
+        Ok(self.node(path)?.content.lock().sent)
+    }
+
+    fn mirror(&self) -> &Mirror {
+        &self.0.mirror
+    }
+
+    fn cache(&self) -> &dyn Disk {
+        &*self.mirror().cache.disk
+    }
+
+    fn place<'a>(&self, path: &'a Path) -> io::Result<Place<'a>> {
+        Ok(match text(path)? {
+            path if path.contains('/') => Place::File(path),
+            path if self.mirror().state.lock().directory.dirs().contains_key(path) => Place::Dir(path),
+            _ => Place::Cache,
+        })
+    }
+
+    fn node(&self, path: &str) -> io::Result<Arc<Node>> {
+        self.mirror().state.lock().directory.find(path).cloned()
+    }
+
+    fn send(&self, entry: Entry) -> io::Result<()> {
+        self.mirror().state.lock().send(entry)
+    }
+
+    fn handle(&self, node: Arc<Node>, path: &str, is_bulk: bool) -> Arc<dyn File> {
+        let may_be_torn = path.ends_with(".log") || path.ends_with(TEMPORARY_SUFFIX);
+        let sending = match (is_bulk, may_be_torn) {
+            (true, _) => Sending::Bulk,
+            (false, true) => Sending::InParts,
+            (false, false) => Sending::Whole,
+        };
+        Arc::new(Handle { writer: Arc::clone(&self.0), node, sending })
+    }
+
+    fn create_as(&self, path: &Path, is_bulk: bool) -> io::Result<Arc<dyn File>> {
+        let path = match self.place(path)? {
+            Place::Cache => return self.cache().create(path),
+            Place::Dir(path) | Place::File(path) => path,
+        };
+        let wall_ms = self.mirror().setup.timing.now().wall_ms;
+        let mut state = self.mirror().state.lock();
+        let file = state.directory.next_file;
+        state.send(Entry::Create { file, path: path.to_owned(), wall_ms })?;
+        Ok(self.handle(Arc::clone(state.directory.find(path)?), path, is_bulk))
+    }
+}
+
+impl Disk for ClusterDisk {
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        match self.place(path)? {
+            Place::Cache => self.cache().open(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.handle(self.node(path)?, path, false)),
+        }
+    }
+
+    fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.create_as(path, false)
+    }
+
+    fn create_bulk(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.create_as(path, true)
+    }
+
+    fn is_replicated(&self) -> bool {
+        true
+    }
+
+    fn size(&self, path: &Path) -> io::Result<u64> {
+        match self.place(path)? {
+            Place::Cache => self.cache().size(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.size()),
+        }
+    }
+
+    fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        match self.place(path)? {
+            Place::Cache => self.cache().modified_ms(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.content.lock().modified_ms),
+        }
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        match self.place(path)? {
+            Place::Cache => self.cache().exists(path),
+            Place::Dir(_) => Ok(true),
+            Place::File(path) => Ok(self.node(path).is_ok()),
+        }
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        match self.place(from)? {
+            Place::Cache => self.cache().rename(from, to),
+            Place::Dir(from) | Place::File(from) => {
+                self.send(Entry::Rename { from: from.to_owned(), to: text(to)?.to_owned() })
+            }
+        }
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        match self.place(path)? {
+            Place::Cache => self.cache().remove(path),
+            Place::Dir(_) => Err(ErrorKind::IsADirectory.into()),
+            Place::File(path) => self.send(Entry::Remove(path.to_owned())),
+        }
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        match self.place(path)? {
+            Place::Cache | Place::Dir(_) => self.send(Entry::CreateDir(text(path)?.to_owned())),
+            Place::File(_) => Err(ErrorKind::Unsupported.into()),
+        }
+    }
+
+    fn remove_dir(&self, path: &Path) -> io::Result<()> {
+        self.send(Entry::RemoveDir(text(path)?.to_owned()))
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        let dir = text(path)?;
+        if !dir.is_empty() {
+            let state = self.mirror().state.lock();
+            return Ok(state.directory.dirs().get(dir).ok_or(ErrorKind::NotFound)?.keys().cloned().collect());
+        }
+        let mut names = self.cache().list(path)?;
+        names.retain(|name| name != CHUNKS);
+        names.extend(self.mirror().state.lock().directory.dirs().keys().cloned());
+        sort_by(&mut names, Ord::cmp);
+        Ok(names)
+    }
+
+    fn sync_dir(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn sync_all(&self) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    fn is_in_place(&self) -> io::Result<bool> {
+        self.cache().is_in_place()
+    }
+
+    /// Records are refused when the journal nears its limit, or the cache is full of bytes that the bucket lacks.
+    fn free_bytes(&self) -> io::Result<u64> {
+        let (limits, kept) = (self.mirror().setup.limits, self.mirror().counters.kept_bytes.load(Ordering::Relaxed));
+        Ok(limits.journal_bytes.saturating_sub(self.0.journal_bytes()).min(limits.cache_bytes.saturating_sub(kept)))
+    }
+
+    fn capacity_bytes(&self) -> io::Result<u64> {
+        Ok(self.mirror().setup.limits.journal_bytes)
+    }
+}
+
+impl Handle {
+    fn mirror(&self) -> &Mirror {
+        &self.writer.mirror
+    }
+
+    fn queued_bytes(&self) -> usize {
+        self.mirror().state.lock().queue.bytes
+    }
+
+    /// How many of the bytes below `end` are not sent.
+    fn unsent(&self, end: u64) -> u64 {
+        let content = self.node.content.lock();
+        end.min(content.size).saturating_sub(content.sent)
+    }
+
+    /// Sends the next bytes below `end`, and returns whether more may follow.
+    fn send_part(&self, end: u64) -> io::Result<bool> {
+        let _changing = self.node.changing.lock();
+        let unsent = self.unsent(end);
+        let at = self.node.content.lock().sent;
+        if unsent == 0 {
+            return Ok(false);
+        }
+        let (file, length) =
+            (self.node.number, if self.sending == Sending::Whole { unsent } else { unsent.min(PART_BYTES) });
+        let mut bytes = vec![0; as_usize(length)];
+        self.mirror().read(&self.node, &mut bytes, at)?;
+        let wall_ms = self.mirror().setup.timing.now().wall_ms;
+        let mut state = self.mirror().state.lock();
+        if state.directory.node(file).is_none() {
+            return Ok(false);
+        }
+        state.send(Entry::Write { file, at, bytes: bytes.into(), wall_ms }).map(|()| length < unsent)
+    }
+
+    /// Uploads the next unsent bytes as one object, and returns whether the file still exists.
+    fn upload_part(&self) -> io::Result<bool> {
+        let _changing = self.node.changing.lock();
+        let content = self.node.content.lock();
+        let range = content.sent..content.size.min(content.sent + OBJECT_BYTES);
+        let (local, mut bytes) = (content.local.part(&range), Vec::with_capacity(as_usize(range.end - range.start)));
+        drop(content);
+        read_held(&local, &range, &mut bytes)?;
+        let (name, file) = (self.writer.open_name(), self.node.number);
+        let pieces = pack(name.1, &bytes, [range]);
+        let uploaded = self.mirror().bucket.put_data(&name.1, bytes.into()).map_err(io::Error::other);
+        if !is_in(Bug::StoredBeforeUpload) {
+            uploaded?;
+        }
+        let mut state = self.mirror().state.lock();
+        pieces.into_iter().try_for_each(|piece| state.send(Entry::Stored { file, used: piece.range(), piece }))?;
+        Ok(state.directory.node(file).is_some())
+    }
+}
+
+impl File for Handle {
+    fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
+        self.node.append(&self.mirror().cache, parts, pos)
+    }
+
+    fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+        if buf.len() >= SEQUENTIAL_BYTES {
+            self.mirror().read_ahead(&self.node, pos);
+        }
+        self.mirror().read(&self.node, buf, pos)
+    }
+
+    fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
+        if buf.len() >= SEQUENTIAL_BYTES {
+            self.mirror().read_ahead(&self.node, pos);
+        }
+        let mut filled = 0;
+        while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
+            let at = pos.saturating_add(filled as u64);
+            let (local, end) = match self.node.locate(at)? {
+                Source::Local(local, end) => (local, end),
+                Source::Bucket(..) => return Ok((filled > 0).then_some(filled)),
+                Source::End => break,
+            };
+            let part = rest.split_at_mut(rest.len().min(as_usize(end - at))).0;
+            let read = match &local {
+                Local::Memory(_) => local.read(part, at).map(|()| Some(part.len())),
+                Local::Chunk(chunk) => {
+                    chunk.file_if_open().map_or(Ok(None), |file| file.read_at_nowait(part, at - chunk.at))
+                }
+            };
+            let read = read.map_err(|error| self.mirror().cache.failed(error))?.unwrap_or(0);
+            filled += read;
+            if read < part.len() {
+                return Ok((filled > 0).then_some(filled));
+            }
+        }
+        Ok(Some(filled))
+    }
+
+    fn supports_nowait(&self) -> bool {
+        self.mirror().cache.probe.supports_nowait()
+    }
+
+    fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
+        self.mirror().read_ahead(&self.node, pos);
+        let Source::Local(Local::Chunk(chunk), end) = self.node.locate(pos)? else {
+            return Err(ErrorKind::Unsupported.into());
+        };
+        chunk.file()?.send_to(socket, pos - chunk.at, len.min(as_usize(end - pos)))
+    }
+
+    fn device_reads(&self) -> Option<u64> {
+        self.mirror().cache.probe.device_reads()
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.node.size())
+    }
+
+    fn truncate(&self, length: u64) -> io::Result<()> {
+        let (_changing, file) = (self.node.changing.lock(), self.node.number);
+        if length > self.node.size() {
+            return Err(ErrorKind::Unsupported.into());
+        }
+        let mut state = self.mirror().state.lock();
+        let sent = self.node.content.lock().sent;
+        if length < sent {
+            state.send(Entry::Truncate { file, length })?;
+        }
+        self.node.content.lock().truncate(length);
+        Ok(())
+    }
+
+    /// Waits for the database only while the queue is longer than a group.
+    fn sync_data(&self) -> io::Result<()> {
+        let end = self.node.size();
+        while self.sending == Sending::Bulk && self.unsent(end) > PART_BYTES {
+            if !self.upload_part()? {
+                return Ok(());
+            }
+        }
+        while self.unsent(end) > 0 {
+            if self.queued_bytes() > GROUP_BYTES {
+                self.writer.confirm().map_err(|error| as_io(&error))?;
+            }
+            if !self.send_part(end)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn send(&self, end: u64) -> io::Result<bool> {
+        let has_room = self.queued_bytes() <= 2 * GROUP_BYTES;
+        while has_room && self.send_part(end)? {}
+        Ok(has_room)
+    }
+
+    /// A cache is never older than its process, so it holds nothing that a failed flush has lost.
+    fn drop_cache(&self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! Keeps the cache within its limit. Only bytes that the bucket has can leave it.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::cache::Local;
+use super::mirror::Mirror;
+use super::node::{Content, Node};
+use super::spans::Span;
+use crate::engine::sort_by_key;
+use crate::known_bugs::{Bug, is_in};
+
+/// Eviction looks at every chunk, so it frees this share of the limit more than it must.
+const SLACK_DIVISOR: u64 = 10;
+
+struct Candidate {
+    /// Opening a log reads its indexes, its snapshots and its end, so those go last.
+    is_needed_to_open: bool,
+    last_used: u64,
+    node: Arc<Node>,
+    local: Local,
+}
+
+impl Candidate {
+    fn of(node: &Arc<Node>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
+        let Local::Chunk(chunk) = &span.value else { return None };
+        Some(Self {
+            is_needed_to_open,
+            last_used: chunk.last_used(),
+            node: Arc::clone(node),
+            local: span.value.clone(),
+        })
+    }
+}
+
+impl Content {
+    fn may_evict(&self, span: &Span<Local>) -> bool {
+        self.pieces.covers(&span.range) || is_in(Bug::UnstoredBytesEvicted) && span.range.end <= self.sent
+    }
+}
+
+impl Mirror {
+    pub(super) fn evict(&self) {
+        let limit = self.setup.limits.cache_bytes;
+        let is_above = self.cache.bytes() > limit;
+        if is_above {
+            self.evict_down_to(limit - limit / SLACK_DIVISOR);
+        }
+        self.counters.kept_bytes.store(if is_above { self.cache.bytes() } else { 0 }, Ordering::Relaxed);
+        self.cache.sweep();
+    }
+
+    /// Evicts the least recently used chunks until the cache has at most `bytes`, as far as it can.
+    pub fn evict_down_to(&self, bytes: u64) {
+        let mut candidates = self.candidates();
+        sort_by_key(&mut candidates, |candidate| (candidate.is_needed_to_open, candidate.last_used));
+        for Candidate { node, local, .. } in candidates {
+            if self.cache.bytes() <= bytes {
+                break;
+            }
+            let mut content = node.content.lock();
+            let mut spans = std::mem::take(&mut content.local);
+            spans.retain(|span| !(span.value.is_same_chunk(&local) && content.may_evict(span)));
+            content.local = spans;
+        }
+    }
+
+    fn candidates(&self) -> Vec<Candidate> {
+        let (state, mut candidates) = (self.state.lock(), Vec::new());
+        for files in state.directory.dirs().values() {
+            let active = files.keys().rev().find(|name| name.ends_with(".log"));
+            for (name, node) in files.iter() {
+                let content = node.content.lock();
+                let is_end = |span: &Span<Local>| Some(name) == active && span.range.end == content.size;
+                let spans = content.local.all().iter().filter(|span| content.may_evict(span));
+                candidates.extend(
+                    spans.filter_map(|span| Candidate::of(node, span, !name.ends_with(".log") || is_end(span))),
+                );
+            }
+        }
+        candidates
+    }
+}

@@ -1,0 +1,229 @@
+//! Every broker starts as a follower: it loads the newest checkpoint, applies the journal from there, and may claim the lead.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::Setup;
+use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use super::bucket::Bucket;
+use super::chain::{Chain, Resync};
+use super::format::{Entry, FORMAT, Group};
+use super::members::{announce, halted_advice};
+use super::mirror::Mirror;
+use super::writer::Writer;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+
+/// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
+/// must restart.
+#[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
+pub struct Follower {
+    mirror: Arc<Mirror>,
+    chain: Chain,
+    /// The groups that were read and may be unconfirmed.
+    unapplied: VecDeque<(Position, Group)>,
+    step: Step,
+    /// Whether nobody leads after the last group that was read.
+    is_vacant: bool,
+    /// Whether the bucket is known to be the one that this cluster writes to.
+    knows_bucket: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Read,
+    Resync,
+    /// The claim in the group with this number may be in the journal.
+    Claim(i64),
+}
+
+/// What one poll has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Polled {
+    pub groups: usize,
+    pub entries: usize,
+    /// When the last of them was formed.
+    pub wall_ms: Option<i64>,
+}
+
+pub enum Claimed {
+    Won(Arc<Writer>),
+    /// Another writer was quicker, or it is not known yet who was.
+    NotYet(Box<Follower>, Option<StoreError>),
+}
+
+impl Follower {
+    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy`, the cache is still
+    /// usable for another attempt.
+    pub fn start(setup: &Setup) -> Result<Self, StoreError> {
+        let mut journal = (setup.connect)();
+        let bucket = find_cluster(setup, &mut *journal)?;
+        // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
+        let newest = bucket.manifests()?.pop();
+        let at = newest.unwrap_or_default();
+        if !journal.contains(at)? {
+            return Err(StoreError::Busy(match newest {
+                None => WRONG_BUCKET.to_owned(),
+                Some(at) => format!(
+                    "the database lacks the bucket's newest checkpoint ({}). If it was lost or restored from a backup, run \
+                     `oncelog cluster restore`",
+                    at.number
+                ),
+            }));
+        }
+        let manifest = newest.map(|at| bucket.manifest(at)).transpose()?;
+        let is_vacant = manifest.as_ref().and_then(|it| it.checkpoints.last()).is_none_or(|own| own.is_root);
+        let mirror = Arc::new(Mirror::load(setup.clone(), bucket, manifest)?);
+        let (chain, knows_bucket) = (Chain::new(journal, at, setup.limits.copies_bytes), newest.is_some());
+        Ok(Self { mirror, chain, unapplied: VecDeque::new(), step: Step::Read, is_vacant, knows_bucket })
+    }
+
+    pub fn mirror(&self) -> &Arc<Mirror> {
+        &self.mirror
+    }
+
+    /// The last group that is applied.
+    pub fn position(&self) -> Position {
+        self.chain.confirmed
+    }
+
+    /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.
+    pub fn is_vacant(&self) -> bool {
+        self.is_vacant
+    }
+
+    /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).
+    pub fn is_claiming(&self) -> bool {
+        matches!(self.step, Step::Claim(_))
+    }
+
+    pub fn announce(&mut self) -> Result<Roster, Unavailable> {
+        announce(&mut *self.chain.journal, &self.mirror.setup, false, self.chain.confirmed.number)
+    }
+
+    /// Reads the next groups, and applies those that are known to be confirmed.
+    pub fn poll(&mut self) -> Result<Polled, StoreError> {
+        if self.step != Step::Read {
+            self.resync()?;
+        }
+        self.step = Step::Resync;
+        let mut polled = Polled::default();
+        for row in self.chain.journal.read(self.chain.end())? {
+            let (end, group) = (self.chain.end(), Group::decode(&row)?);
+            if (row.at.number, group.predecessor) != (end.number + 1, end.writer) {
+                return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
+            }
+            let (groups, entries) = (polled.groups + 1, polled.entries + group.entries.len());
+            polled = Polled { groups, entries, wall_ms: Some(group.wall_ms) };
+            let lead = group.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
+            self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
+            let confirmed = if is_in(Bug::UnconfirmedGroupApplied) { row.at.number } else { group.confirmed };
+            self.unapplied.push_back((row.at, group));
+            self.chain.push(row);
+            self.apply_up_to(confirmed)?;
+        }
+        self.step = Step::Read;
+        self.mirror.tidy().map(|()| polled)
+    }
+
+    fn apply_up_to(&mut self, number: i64) -> Result<(), StoreError> {
+        while let Some((at, group)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
+            group.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
+            self.chain.confirmed = self.chain.confirmed.max(at);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the journal ends with the last group that this follower has read or formed.
+    fn resync(&mut self) -> Result<bool, StoreError> {
+        match self.chain.resync()? {
+            Resync::Continues { resent } => {
+                self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
+                Ok(true)
+            }
+            Resync::Overtaken => {
+                self.unapplied.clear();
+                self.chain.forget_unconfirmed();
+                (self.step, self.is_vacant) = (Step::Read, false);
+                Ok(false)
+            }
+            Resync::Trimmed => {
+                Err(StoreError::Broken("this broker has fallen behind the journal's oldest group".to_owned()))
+            }
+            Resync::Halted(reason) => Err(StoreError::Broken(halted_advice(&reason))),
+        }
+    }
+
+    /// Tries to lead from the last group that was read. This is safe at any time, but deposes a leader that is idle.
+    pub fn claim(mut self: Box<Self>) -> Result<Claimed, StoreError> {
+        match self.try_claim() {
+            Ok(Some(claim)) => {
+                self.apply_up_to(i64::MAX)?;
+                Ok(Claimed::Won(Writer::new(self.mirror, self.chain, claim)))
+            }
+            Ok(None) => Ok(Claimed::NotYet(self, None)),
+            Err(error @ StoreError::Busy(_)) => Ok(Claimed::NotYet(self, Some(error))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the number of the claim's group once it is confirmed.
+    fn try_claim(&mut self) -> Result<Option<i64>, StoreError> {
+        if self.step != Step::Read && !self.resync()? {
+            return Ok(None);
+        }
+        let (setup, end) = (&self.mirror.setup, self.chain.end());
+        let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
+        let (wall_ms, confirmed) = (setup.timing.now().wall_ms, self.chain.confirmed.number);
+        // A claim that was found in the journal is confirmed by one more group.
+        let (claim, entries) = match self.step {
+            Step::Claim(claim) => (claim, Vec::new()),
+            Step::Read | Step::Resync => (at.number, vec![Entry::Claim { node: setup.node, format: FORMAT }]),
+        };
+        self.check_bucket()?;
+        self.step = Step::Claim(claim);
+        if self.chain.append(Group { predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
+            return Ok(Some(claim));
+        }
+        self.resync().map(|_| None)
+    }
+
+    /// A young journal alone has the whole state. A leader with another bucket would trim it, and lose what is in this one.
+    fn check_bucket(&mut self) -> Result<(), StoreError> {
+        let mut unapplied = self.unapplied.iter().flat_map(|(_, group)| &group.entries);
+        let has_checkpoint =
+            self.mirror.counts().last_checkpoint.is_some() || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
+        if has_checkpoint && !self.knows_bucket {
+            self.knows_bucket = !self.mirror.bucket.manifests()?.is_empty();
+            return if self.knows_bucket { Ok(()) } else { Err(StoreError::Busy(WRONG_BUCKET.to_owned())) };
+        }
+        Ok(())
+    }
+}
+
+const WRONG_BUCKET: &str =
+    "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
+
+fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, StoreError> {
+    let folders = setup.objects.folders()?;
+    let mut identity = journal.identity()?;
+    if identity.is_none() && folders.is_empty() {
+        journal.create(&setup.fresh_id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
+        identity = journal.identity()?;
+    }
+    match identity {
+        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::new(Arc::clone(&setup.objects), &identity.id)),
+        Some(_) => Err(StoreError::Busy("the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned())),
+        None => Err(StoreError::Busy(
+            "the database is empty, but the bucket is not. Check cluster.database. If the database was lost, run `oncelog \
+             cluster restore`; for a new cluster, choose an empty prefix in cluster.bucket"
+                .to_owned(),
+        )),
+    }
+}
+
+/// The empty group with which a journal begins.
+pub(super) fn first_row(at: Position, wall_ms: i64) -> Row {
+    Group { wall_ms, confirmed: at.number, ..Group::default() }.encode(at)
+}

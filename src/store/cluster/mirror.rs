@@ -1,0 +1,185 @@
+//! A broker's copy of the cluster's state: the directory, the replica of `meta.db`, and the cache behind both.
+
+use std::io::IoSlice;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use super::bucket::Bucket;
+use super::cache::{Cache, as_usize};
+use super::directory::Directory;
+use super::downloads::Downloads;
+use super::format::{Entry, Retained};
+use super::manifest::Manifest;
+use super::writer::Queue;
+use super::{IS_SMALL, Limits, Setup};
+use crate::engine::Now;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::store::StoreError;
+use crate::store::meta::Replica;
+use crate::store::names::META;
+
+/// Commits are folded into the replica in batches of this size. Most of them change the same few rows.
+const FOLD_BYTES: usize = if IS_SMALL { 2_000 } else { 512 << 10 };
+
+/// The locks are taken in the order `replica`, `state`.
+pub struct Mirror {
+    pub(super) setup: Setup,
+    pub(super) bucket: Bucket,
+    pub(super) cache: Arc<Cache>,
+    pub(super) downloads: Downloads,
+    pub(super) replica: Mutex<Replica>,
+    /// Never held during I/O.
+    pub(super) state: Mutex<State>,
+    pub(super) counters: Counters,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) directory: Directory,
+    /// The commits that the replica lacks.
+    unfolded: Vec<Vec<u8>>,
+    pub(super) unfolded_bytes: usize,
+    pub(super) checkpoints: Vec<Retained>,
+    /// The leader's entries that are in no group yet. They are queued under the same lock as they are applied.
+    pub(super) queue: Queue,
+}
+
+#[derive(Default)]
+pub(super) struct Counters {
+    pub(super) misses: AtomicU64,
+    pub(super) lost_pieces: AtomicU64,
+    pub(super) resent_groups: AtomicU64,
+    /// The cached bytes that the last eviction could not free.
+    pub(super) kept_bytes: AtomicU64,
+}
+
+/// What a mirror can tell without I/O.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Counts {
+    pub cache_bytes: u64,
+    /// Reads that needed a download.
+    pub misses: u64,
+    /// Downloads that found their object missing or wrong.
+    pub lost_pieces: u64,
+    /// Confirmed groups that the database had lost, and that were appended again.
+    pub resent_groups: u64,
+    pub last_checkpoint: Option<Retained>,
+}
+
+impl State {
+    /// Changes nothing if it fails.
+    pub(super) fn apply(&mut self, entry: &Entry) -> std::io::Result<()> {
+        if let Entry::Rows(commit) = entry {
+            self.unfolded_bytes += commit.len();
+            self.unfolded.push(commit.clone());
+        } else if let Entry::Checkpoints(list) = entry {
+            self.checkpoints.clone_from(list);
+        }
+        self.directory.apply(entry)
+    }
+
+    pub(super) fn take_unfolded(&mut self) -> Vec<Vec<u8>> {
+        self.unfolded_bytes = 0;
+        std::mem::take(&mut self.unfolded)
+    }
+}
+
+impl Mirror {
+    /// Starts from a checkpoint, or from nothing. Of the checkpoint's bytes only `meta.db` is downloaded.
+    pub(super) fn load(setup: Setup, bucket: Bucket, manifest: Option<Manifest>) -> Result<Self, StoreError> {
+        let (replica, state) = match manifest {
+            None => (Replica::create(&setup.cache_root)?, State::default()),
+            Some(mut manifest) => {
+                download_meta(&setup, &bucket, &manifest)?;
+                let checkpoints = std::mem::take(&mut manifest.checkpoints);
+                let directory = Directory::of(manifest);
+                let directory =
+                    directory.map_err(|error| StoreError::Damaged(format!("the newest manifest: {error}")))?;
+                (Replica::open(&setup.cache_root)?, State { directory, checkpoints, ..State::default() })
+            }
+        };
+        let (cache, replica, state) =
+            (Cache::create(Arc::clone(&setup.cache))?, Mutex::new(replica), Mutex::new(state));
+        Ok(Self {
+            setup,
+            bucket,
+            cache,
+            downloads: Downloads::default(),
+            replica,
+            state,
+            counters: Counters::default(),
+        })
+    }
+
+    /// Applies an entry of another writer.
+    pub(super) fn follow(&self, entry: &Entry) -> Result<(), StoreError> {
+        let broken =
+            |error| StoreError::Broken(format!("an entry of the cluster's journal cannot be applied: {error}"));
+        if let Entry::Write { file, at, bytes, .. } = entry {
+            let node = self.state.lock().directory.node(*file).cloned();
+            node.map_or(Ok(()), |node| node.append(&self.cache, &[IoSlice::new(bytes)], *at)).map_err(broken)?;
+        }
+        self.state.lock().apply(entry).map_err(broken)
+    }
+
+    /// Folds commits into the replica, evicts chunks and removes unused ones, as far as each is due. Call it often.
+    pub fn tidy(&self) -> Result<(), StoreError> {
+        // A checkpoint that has the replica folds them itself.
+        if let Some(mut replica) = self.replica.try_lock() {
+            let mut state = self.state.lock();
+            let commits = if state.unfolded_bytes >= FOLD_BYTES { state.take_unfolded() } else { Vec::new() };
+            drop(state);
+            replica.apply(&commits)?;
+        }
+        self.evict();
+        self.cache.check()
+    }
+
+    /// Runs `read` on the replica with all commits in it.
+    pub(super) fn with_replica<T>(
+        &self,
+        read: impl FnOnce(&Replica) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let mut replica = self.replica.lock();
+        let commits = self.state.lock().take_unfolded();
+        replica.apply(&commits)?;
+        read(&replica)
+    }
+
+    /// Returns all rows as they are now.
+    pub fn rows(&self) -> Result<LoadedRows, StoreError> {
+        self.with_replica(Replica::load)
+    }
+
+    pub fn cluster_id(&self) -> &str {
+        self.bucket.id()
+    }
+
+    pub fn limits(&self) -> Limits {
+        self.setup.limits
+    }
+
+    pub fn now(&self) -> Now {
+        self.setup.timing.now()
+    }
+
+    pub fn counts(&self) -> Counts {
+        let Counters { misses, lost_pieces, resent_groups, .. } = &self.counters;
+        let [misses, lost_pieces, resent_groups] =
+            [misses, lost_pieces, resent_groups].map(|it| it.load(Ordering::Relaxed));
+        let last_checkpoint = self.state.lock().checkpoints.last().copied();
+        Counts { cache_bytes: self.cache.bytes(), misses, lost_pieces, resent_groups, last_checkpoint }
+    }
+}
+
+fn download_meta(setup: &Setup, bucket: &Bucket, manifest: &Manifest) -> Result<(), StoreError> {
+    let broken = |error| StoreError::Broken(format!("the cache in data_dir: {error}"));
+    let file = setup.cache.create(Path::new(META)).map_err(broken)?;
+    manifest.meta.all().iter().try_for_each(|span| {
+        let used = as_usize(span.range.start - span.value.at)..as_usize(span.range.end - span.value.at);
+        file.write_at(&[IoSlice::new(&bucket.piece(&span.value)?.slice(used))], span.range.start).map_err(broken)
+    })
+}

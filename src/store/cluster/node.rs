@@ -1,0 +1,149 @@
+//! One replicated file: how long it is, and which of its bytes are in the cache and in the bucket.
+//!
+//! Every byte is in at least one of the two. A byte leaves the cache only when a piece has it.
+
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::IS_SMALL;
+use super::cache::{CHUNK_BYTES, Cache, Chunk, Local, as_usize};
+use super::format::{FileNumber, Piece};
+use super::spans::{Span, Spans};
+
+/// A smaller file stays in memory, and a manifest holds it itself. Every partition has several.
+pub(super) const INLINE_BYTES: u64 = if IS_SMALL { 100 } else { 1 << 10 };
+
+/// The locks are taken in the order `changing`, the mirror's state, `content`.
+pub(super) struct Node {
+    pub(super) number: FileNumber,
+    /// Held while the file is appended to, sent or truncated. Readers do not need it.
+    pub(super) changing: Mutex<()>,
+    /// Never held during I/O.
+    pub(super) content: Mutex<Content>,
+}
+
+#[derive(Default)]
+pub(super) struct Content {
+    /// The length that was written.
+    pub(super) size: u64,
+    /// The length that the journal's entries give it.
+    pub(super) sent: u64,
+    /// No truncation since the last cut has gone below this length, so an upload of that cut is valid up to here.
+    pub(super) intact: u64,
+    pub(super) modified_ms: i64,
+    /// A cut shares them.
+    pub(super) pieces: Arc<Spans<Piece>>,
+    pub(super) local: Spans<Local>,
+}
+
+/// Where the bytes at a position are, and up to where.
+pub(super) enum Source {
+    Local(Local, u64),
+    Bucket(Piece, u64),
+    End,
+}
+
+impl Node {
+    pub(super) fn new(number: FileNumber, content: Content) -> Arc<Self> {
+        Arc::new(Self { number, changing: Mutex::new(()), content: Mutex::new(content) })
+    }
+
+    pub(super) fn size(&self) -> u64 {
+        self.content.lock().size
+    }
+
+    /// Appends `parts`, which must begin at the file's end. After an error the file is as it was.
+    pub(super) fn append(&self, cache: &Arc<Cache>, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
+        let _changing = self.changing.lock();
+        let content = self.content.lock();
+        let (size, last) = (content.size, content.local.all().last().filter(|last| last.range.end == pos).cloned());
+        drop(content);
+        if pos != size {
+            return Err(io::Error::other(format!("a write at byte {pos} of a replicated file with {size} bytes")));
+        }
+        let end = pos + parts.iter().map(|part| part.len() as u64).sum::<u64>();
+        let (start, local) = match last {
+            _ if end == pos => return Ok(()),
+            Some(Span { value: Local::Chunk(chunk), .. }) if chunk.end() == pos && pos - chunk.at < CHUNK_BYTES => {
+                chunk.append(parts)?;
+                (pos, Local::Chunk(chunk))
+            }
+            Some(Span { value: Local::Memory(bytes), range }) if range.start == 0 => {
+                (0, from_front(cache, bytes.get(..as_usize(pos)).unwrap_or_default(), parts, end)?)
+            }
+            None if pos == 0 => (0, from_front(cache, &[], parts, end)?),
+            Some(_) | None => (pos, Local::Chunk(cache.chunk(pos, parts)?)),
+        };
+        let mut content = self.content.lock();
+        // The chunk's span may have been evicted or replaced during the write.
+        let before =
+            content.local.all().last().filter(|last| last.range.end == start && last.value.is_same_chunk(&local));
+        let start = before.map_or(start, |before| before.range.start);
+        content.local.put(start..end, local);
+        content.size = end;
+        Ok(())
+    }
+
+    pub(super) fn locate(&self, pos: u64) -> io::Result<Source> {
+        let content = self.content.lock();
+        match (content.local.find(pos), content.pieces.find(pos)) {
+            _ if pos >= content.size => Ok(Source::End),
+            (Some(span), _) => Ok(Source::Local(span.value.clone(), span.range.end)),
+            (None, Some(span)) => Ok(Source::Bucket(span.value, span.range.end)),
+            (None, None) => Err(io::Error::other(format!("byte {pos} is neither in the cache nor in the bucket"))),
+        }
+    }
+
+    /// Returns the pieces that overlap `range` and are not wholly cached.
+    pub(super) fn uncached(&self, range: &Range<u64>) -> Vec<Piece> {
+        let content = self.content.lock();
+        let missing = content.pieces.overlapping(range).iter().filter(|span| !content.local.covers(&span.range));
+        missing.map(|span| span.value).collect()
+    }
+
+    /// Caches a downloaded piece, as far as the file still uses it.
+    pub(super) fn install(&self, piece: &Piece, chunk: &Arc<Chunk>) {
+        let Content { pieces, local, .. } = &mut *self.content.lock();
+        for span in pieces.overlapping(&piece.range()).iter().filter(|span| span.value == *piece) {
+            local.put(span.range.clone(), Local::Chunk(Arc::clone(chunk)));
+        }
+    }
+}
+
+/// Holds a file from its first byte to `end`.
+fn from_front(cache: &Arc<Cache>, front: &[u8], parts: &[IoSlice<'_>], end: u64) -> io::Result<Local> {
+    let parts: Vec<IoSlice<'_>> = std::iter::once(IoSlice::new(front)).chain(parts.iter().copied()).collect();
+    if end >= INLINE_BYTES {
+        return cache.chunk(0, &parts).map(Local::Chunk);
+    }
+    Ok(Local::Memory(parts.iter().map(|part| &**part).collect::<Vec<&[u8]>>().concat().into()))
+}
+
+impl Local {
+    pub(super) fn is_same_chunk(&self, other: &Self) -> bool {
+        matches!((self, other), (Self::Chunk(one), Self::Chunk(other)) if Arc::ptr_eq(one, other))
+    }
+}
+
+impl Content {
+    pub(super) fn truncate(&mut self, length: u64) {
+        if self.pieces.all().last().is_some_and(|last| last.range.end > length) {
+            Arc::make_mut(&mut self.pieces).cut(length);
+        }
+        self.local.cut(length);
+        (self.size, self.sent, self.intact) = (self.size.min(length), self.sent.min(length), self.intact.min(length));
+    }
+}
+
+/// Appends a range that must be wholly in `local` to `into`, verified.
+pub(super) fn read_held(local: &Spans<Local>, range: &Range<u64>, into: &mut Vec<u8>) -> io::Result<()> {
+    if !local.covers(range) {
+        return Err(io::Error::other(format!("bytes {range:?} are neither in the cache nor in the bucket")));
+    }
+    local.overlapping(range).iter().try_for_each(|span| {
+        span.value.read_verified(&(span.range.start.max(range.start)..span.range.end.min(range.end)), into)
+    })
+}

@@ -1,0 +1,146 @@
+//! Starts a new journal from a checkpoint, after the database was lost or the cluster was halted.
+//!
+//! The checkpoint is written again as a *root*, at a position far above all others. Every process of the old journal then
+//! finds its position trimmed, and restarts.
+
+use std::sync::Arc;
+
+use super::Setup;
+use super::backend::{Position, SharedJournal};
+use super::bucket::Bucket;
+use super::checkpoint::Checkpoint;
+use super::follower::{Claimed, Follower, first_row};
+use super::format::{ObjectName, Retained};
+use crate::store::StoreError;
+
+/// No old process can be this many groups ahead of what the database and the bucket show.
+const LEAP: i64 = 1 << 32;
+/// A busy cluster takes a checkpoint each minute, so a younger one suggests that it is running on another database.
+const QUIET_MS: i64 = 120_000;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub struct RestoreRequest {
+    /// Chooses the last checkpoint that is not newer than this time.
+    pub at_wall_ms: Option<i64>,
+    /// Goes on although the newest checkpoint is young, or objects are missing.
+    pub force: bool,
+    /// How long the journal must stand still.
+    pub lease_ms: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Restored {
+    pub cluster_id: String,
+    /// When the checkpoint was taken.
+    pub wall_ms: i64,
+    /// Whether it includes all groups that the database still had.
+    pub has_journal: bool,
+    pub live_bytes: u64,
+    pub missing_objects: usize,
+}
+
+fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
+    Err(StoreError::Busy(why.into()))
+}
+
+/// Reports each stage to `progress`. A restore that was interrupted can be repeated.
+pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<Restored, StoreError> {
+    let mut journal = (setup.connect)();
+    let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
+    let newest_position = || bucket.manifests()?.pop().map_or_else(|| refused("the bucket has no checkpoint"), Ok);
+    let is_continued = last.is_some() && journal.contains(newest_position()?)?;
+    let has_journal = is_continued && request.at_wall_ms.is_none();
+    if has_journal {
+        checkpoint_journal(setup, progress)?;
+    }
+    let (newest_at, now_ms) = (newest_position()?, setup.timing.now().wall_ms);
+    let mut checkpoints = bucket.manifest(newest_at)?.checkpoints;
+    if !is_continued && !request.force && checkpoints.last().is_some_and(|last| now_ms - last.wall_ms < QUIET_MS) {
+        return refused(
+            "the newest checkpoint is less than two minutes old, so the cluster may be running on another database: stop \
+             its brokers, then wait or add --force",
+        );
+    }
+    let is_chosen = |checkpoint: &&Retained| request.at_wall_ms.is_none_or(|at| checkpoint.wall_ms <= at);
+    let Some(chosen) = checkpoints.iter().rfind(is_chosen).copied() else {
+        return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
+    };
+    progress("checking that the bucket has all objects");
+    let mut manifest = bucket.manifest(chosen.at)?;
+    let usage = bucket.usage_of(&manifest)?;
+    if usage.missing > 0 && !request.force {
+        return refused(format!(
+            "the bucket lacks {} of this checkpoint's objects: add --force to restore it without their records",
+            usage.missing
+        ));
+    }
+    let highest = bucket.data()?.last().map_or(0, |(name, _)| name.claim).max(newest_at.number).max(last.unwrap_or(0));
+    let at = Position { number: highest.saturating_add(LEAP), writer: setup.writer, lap: 0 };
+    checkpoints.push(Retained {
+        at,
+        wall_ms: now_ms,
+        floor: ObjectName { claim: at.number, ..ObjectName::default() },
+        is_root: true,
+    });
+    manifest.checkpoints = checkpoints;
+    progress("writing the new journal");
+    bucket.put_manifest(at, &manifest)?;
+    journal.recreate(bucket.id(), &first_row(at, now_ms))?;
+    let (cluster_id, wall_ms) = (bucket.id().to_owned(), chosen.wall_ms);
+    Ok(Restored { cluster_id, wall_ms, has_journal, live_bytes: usage.live_bytes, missing_objects: usage.missing })
+}
+
+/// Returns the cluster in the bucket, and the number of the database's last group if it has one.
+fn find_idle_cluster(
+    setup: &Setup,
+    journal: &mut dyn SharedJournal,
+    lease_ms: u64,
+    progress: &dyn Fn(&str),
+) -> Result<(Bucket, Option<i64>), StoreError> {
+    let (folders, identity) = (setup.objects.folders()?, journal.identity()?);
+    let id = match (&identity, folders.as_slice()) {
+        (_, []) => {
+            return refused("the bucket is empty, so there is nothing to restore: check cluster.bucket and its prefix");
+        }
+        (Some(identity), _) if folders.contains(&identity.id) => &identity.id,
+        (Some(_), _) => {
+            return refused("the database holds another cluster than the bucket: restore into an empty database");
+        }
+        (None, [only]) => only,
+        (None, _) => {
+            return refused("the prefix in cluster.bucket has several folders, so it is not that of one cluster");
+        }
+    };
+    let bucket = Bucket::new(Arc::clone(&setup.objects), id);
+    if identity.is_none() {
+        return Ok((bucket, None));
+    }
+    progress("checking that no broker leads");
+    let last = journal.bounds()?.last;
+    setup.timing.pause(lease_ms);
+    if journal.bounds()?.last != last {
+        return refused("a broker is leading this cluster: stop all brokers first");
+    }
+    // Otherwise a follower could take over and acknowledge records that the new journal will lack.
+    journal.halt("a restore has begun and not finished")?;
+    Ok((bucket, Some(last.number)))
+}
+
+/// Leads for one checkpoint, which moves the groups after the newest one to the bucket.
+fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(&str)) -> Result<(), StoreError> {
+    let mut follower = Box::new(Follower::start(setup)?);
+    while follower.poll()?.groups > 0 {
+        progress(&format!("reading the journal: group {}", follower.position().number));
+    }
+    let writer = match follower.claim()? {
+        Claimed::Won(writer) => writer,
+        Claimed::NotYet(_, error) => {
+            return error.map_or_else(|| refused("a broker has taken over: stop all brokers first"), Err);
+        }
+    };
+    let mut checkpoint = Checkpoint::begin(&writer)?;
+    while checkpoint.step(&writer)?.is_none() {
+        progress(&format!("uploading the journal's records: {} objects left", checkpoint.remaining()));
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! The coordinator's store on a leader. A commit is one entry of the journal, and reaches the replica later.
+
+use std::sync::Arc;
+
+use super::IS_SMALL;
+use super::format::Entry;
+use super::writer::Writer;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::Rows;
+use crate::engine::log::Incarnations;
+use crate::store::StoreError;
+use crate::store::meta::{CoordinatorStore, Startup, encode_commit};
+
+/// Commits are refused while this much waits for the database, or for the replica.
+const MAX_WAITING_BYTES: usize = if IS_SMALL { 1 << 20 } else { 16 << 20 };
+
+pub struct ClusterRows {
+    writer: Arc<Writer>,
+    written: u64,
+}
+
+impl ClusterRows {
+    /// Reads all rows, and sends the commit that begins this leader's incarnation.
+    pub fn open(writer: &Arc<Writer>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
+        let (mirror, store) = (&writer.mirror, Self { writer: Arc::clone(writer), written: 0 });
+        let wall_ms = mirror.setup.timing.now().wall_ms;
+        let Startup { rows, starts, commit } =
+            mirror.with_replica(|replica| replica.startup(mirror.cluster_id(), wall_ms))?;
+        store.send(commit)?;
+        Ok((store, rows, starts))
+    }
+
+    fn send(&self, commit: Vec<u8>) -> Result<(), StoreError> {
+        let mut state = self.writer.mirror.state.lock();
+        if state.queue.bytes.max(state.unfolded_bytes) > MAX_WAITING_BYTES {
+            return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
+        }
+        state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))
+    }
+}
+
+impl CoordinatorStore for ClusterRows {
+    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+        self.send(encode_commit(self.written + 1, rows)?)?;
+        self.written += 1;
+        Ok(self.written)
+    }
+
+    fn checkpoint_if_due(&mut self, _idle: bool) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn written(&self) -> u64 {
+        self.written
+    }
+
+    fn close(self: Box<Self>) -> Result<(), StoreError> {
+        self.writer.resign()
+    }
+}

@@ -1,0 +1,93 @@
+//! Maps ranges of a file to where their bytes are.
+
+use std::ops::Range;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Span<T> {
+    pub(super) range: Range<u64>,
+    pub(super) value: T,
+}
+
+/// Ranges that are sorted, not empty, and do not overlap.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Spans<T>(Vec<Span<T>>);
+
+impl<T> Default for Spans<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+pub(super) fn length(range: &Range<u64>) -> u64 {
+    range.end.saturating_sub(range.start)
+}
+
+impl<T: Clone> Spans<T> {
+    pub(super) fn all(&self) -> &[Span<T>] {
+        &self.0
+    }
+
+    fn indexes(&self, range: &Range<u64>) -> Range<usize> {
+        let first = self.0.partition_point(|span| span.range.end <= range.start);
+        first..self.0.partition_point(|span| span.range.start < range.end).max(first)
+    }
+
+    pub(super) fn overlapping(&self, range: &Range<u64>) -> &[Span<T>] {
+        self.0.get(self.indexes(range)).unwrap_or_default()
+    }
+
+    pub(super) fn find(&self, pos: u64) -> Option<&Span<T>> {
+        self.overlapping(&(pos..pos.saturating_add(1))).first()
+    }
+
+    /// Returns the parts of `range` that no span covers.
+    pub(super) fn gaps(&self, range: &Range<u64>) -> Vec<Range<u64>> {
+        let (mut gaps, mut reached) = (Vec::new(), range.start);
+        for span in self.overlapping(range) {
+            gaps.extend((reached < span.range.start).then_some(reached..span.range.start));
+            reached = span.range.end;
+        }
+        gaps.extend((reached < range.end).then_some(reached..range.end));
+        gaps
+    }
+
+    pub(super) fn covers(&self, range: &Range<u64>) -> bool {
+        self.gaps(range).is_empty()
+    }
+
+    /// Replaces whatever covers `range`.
+    pub(super) fn put(&mut self, range: Range<u64>, value: T) {
+        self.replace(range, Some(value));
+    }
+
+    pub(super) fn remove(&mut self, range: Range<u64>) {
+        self.replace(range, None);
+    }
+
+    /// Removes everything from `length` on.
+    pub(super) fn cut(&mut self, length: u64) {
+        self.replace(length..u64::MAX, None);
+    }
+
+    pub(super) fn retain(&mut self, keeps: impl FnMut(&Span<T>) -> bool) {
+        self.0.retain(keeps);
+    }
+
+    /// Returns a copy of the spans that overlap `range`.
+    pub(super) fn part(&self, range: &Range<u64>) -> Self {
+        Self(self.overlapping(range).to_vec())
+    }
+
+    fn replace(&mut self, range: Range<u64>, value: Option<T>) {
+        if range.is_empty() {
+            return;
+        }
+        let old = self.overlapping(&range);
+        let rest =
+            |span: &Span<T>, range: Range<u64>| (!range.is_empty()).then(|| Span { range, value: span.value.clone() });
+        let before = old.first().and_then(|first| rest(first, first.range.start..range.start));
+        let after = old.last().and_then(|last| rest(last, range.end..last.range.end));
+        let replaced = self.indexes(&range);
+        self.0.splice(replaced, [before, value.map(|value| Span { range, value }), after].into_iter().flatten());
+    }
+}

@@ -1,0 +1,335 @@
+//! The leader's side of the journal. An entry is *sent* when it is queued here, and *confirmed* when the database has
+//! acknowledged its group. Nothing may be answered or read before that.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+
+use super::IS_SMALL;
+use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use super::chain::{Chain, Resync};
+use super::format::{Entry, Group, ObjectName};
+use super::members::{announce, halted_advice};
+use super::mirror::{Mirror, State};
+use crate::engine::SortedSet;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+
+/// A group holds this much, or one larger entry. Larger groups are no faster, and keep small ones waiting.
+pub(super) const GROUP_BYTES: usize = if IS_SMALL { 2_000 } else { 1 << 20 };
+const LONGEST_PAUSE_MS: u64 = 250;
+const DEPOSED: &str = "another broker has taken over";
+
+/// Whether the error means only that this process no longer leads.
+pub fn is_deposed(error: &StoreError) -> bool {
+    matches!(error, StoreError::Broken(why) if why.ends_with(DEPOSED))
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    /// `None` marks a checkpoint's cut, with which a group ends.
+    entries: VecDeque<Option<Entry>>,
+    pub(super) bytes: usize,
+    /// How many entries were queued, and how many groups were formed.
+    pushed: u64,
+    groups: u64,
+    /// How many of the entries changed a file or a row.
+    changes: u64,
+}
+
+impl Queue {
+    pub(super) fn push(&mut self, entry: Option<Entry>) {
+        self.bytes += entry.as_ref().map_or(0, Entry::size);
+        self.pushed += 1;
+        self.changes += u64::from(!matches!(entry, None | Some(Entry::Stored { .. } | Entry::Checkpoints(_))));
+        let overtakes = is_in(Bug::MarkerSentBeforeDecision) && matches!(entry, Some(Entry::Write { .. }));
+        let overtaken = self.entries.pop_back_if(|last| overtakes && matches!(last, Some(Entry::Rows(_))));
+        self.entries.push_back(entry);
+        self.entries.extend(overtaken);
+    }
+
+    /// Returns the entries of the next group, and whether it ends at a cut.
+    fn take(&mut self) -> (Vec<Entry>, bool) {
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        while let Some(next) =
+            self.entries.pop_front_if(|next| bytes == 0 || bytes + next.as_ref().map_or(0, Entry::size) <= GROUP_BYTES)
+        {
+            let Some(entry) = next else { return (entries, true) };
+            (bytes, self.bytes) = (bytes + entry.size(), self.bytes - entry.size());
+            entries.push(entry);
+        }
+        (entries, false)
+    }
+}
+
+impl State {
+    /// Applies an entry and queues it. An entry that cannot be applied is not queued.
+    pub(super) fn send(&mut self, entry: Entry) -> io::Result<()> {
+        self.apply(&entry)?;
+        self.queue.push(Some(entry));
+        Ok(())
+    }
+}
+
+/// The locks are taken in the order `appender`, the mirror's state.
+pub struct Writer {
+    pub(super) mirror: Arc<Mirror>,
+    /// Held during an append, so that one is in flight at a time.
+    appender: Mutex<Appender>,
+    /// The connection for all calls that must not delay an append.
+    pub(super) control: Mutex<Box<dyn SharedJournal>>,
+    names: Mutex<Names>,
+    confirmed: AtomicI64,
+    /// When the last successful append began.
+    renewed_mono_ms: AtomicI64,
+    journal_bytes: AtomicU64,
+    appended_bytes: AtomicU64,
+    outage: Mutex<Option<String>>,
+    /// Why this process appends nothing more.
+    ended: OnceLock<String>,
+}
+
+struct Appender {
+    chain: Chain,
+    /// How many entries and groups of the [`Queue`] are formed, and how many are confirmed.
+    formed: (u64, u64),
+    confirmed: (u64, u64),
+    /// The attempts that have failed in a row. After one, the chain needs a resync.
+    failures: u32,
+    resyncs: u64,
+    /// The lap that was trimmed, and the value of `resyncs` before that. A later fail-over may have lost the trim.
+    trimmed: Option<(i64, u64)>,
+    last_cut: Position,
+}
+
+/// Hands out the names of objects.
+struct Names {
+    next: ObjectName,
+    /// The names of uploads whose pieces are not in the directory yet.
+    open: SortedSet<ObjectName>,
+}
+
+/// Keeps an object's name open, and so keeps garbage collection from it. Drop it after its `Stored` entries are queued.
+pub(super) struct OpenName<'a>(&'a Writer, pub(super) ObjectName);
+
+impl Drop for OpenName<'_> {
+    fn drop(&mut self) {
+        self.0.names.lock().open.remove(&self.1);
+    }
+}
+
+impl Writer {
+    /// `chain` ends with this process's confirmed claim.
+    pub(super) fn new(mirror: Arc<Mirror>, chain: Chain, claim: i64) -> Arc<Self> {
+        let (setup, at) = (&mirror.setup, chain.confirmed);
+        let appender =
+            Appender { chain, formed: (0, 0), confirmed: (0, 0), failures: 0, resyncs: 0, trimmed: None, last_cut: at };
+        let names = Names { next: ObjectName { claim, counter: 0, writer: setup.writer }, open: SortedSet::new() };
+        Arc::new(Self {
+            appender: Mutex::new(appender),
+            control: Mutex::new((setup.connect)()),
+            names: Mutex::new(names),
+            confirmed: AtomicI64::new(at.number),
+            renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
+            journal_bytes: AtomicU64::new(0),
+            appended_bytes: AtomicU64::new(0),
+            outage: Mutex::new(None),
+            ended: OnceLock::new(),
+            mirror,
+        })
+    }
+
+    pub fn mirror(&self) -> &Arc<Mirror> {
+        &self.mirror
+    }
+
+    /// Returns when all entries that were queued at the call are confirmed, and a group that was formed after it. A
+    /// deposed leader can confirm none. The caller does the appending, and retries while the database is away.
+    ///
+    /// # Errors
+    /// Only `Broken`, if this process no longer leads or its cache has failed.
+    pub fn confirm(&self) -> Result<(), StoreError> {
+        let state = self.mirror.state.lock();
+        let (entries, groups) = (state.queue.pushed, state.queue.groups);
+        drop(state);
+        let mut appender = self.appender.lock();
+        while appender.confirmed.0 < entries || appender.confirmed.1 <= groups {
+            self.check()?;
+            let attempt = self.attempt(&mut appender);
+            if appender.failures > 0 || attempt.is_err() {
+                *self.outage.lock() = attempt.clone().err().map(|Unavailable(why)| why);
+            }
+            appender.failures = if attempt.is_ok() { 0 } else { appender.failures.saturating_add(1) };
+            if appender.failures > 1 {
+                self.mirror.setup.timing.pause((u64::from(appender.failures) * 10).min(LONGEST_PAUSE_MS));
+            }
+        }
+        Ok(())
+    }
+
+    fn attempt(&self, appender: &mut Appender) -> Result<(), Unavailable> {
+        let began_mono_ms = self.mirror.setup.timing.now().mono_ms;
+        if appender.failures > 0 && self.resync(appender)? {
+            return Ok(());
+        }
+        let row = self.form(appender);
+        let bytes = row.body.len() as u64;
+        if !appender.chain.append(row)? {
+            return Err(Unavailable("the journal does not end with this broker's last group".to_owned()));
+        }
+        appender.confirmed = appender.formed;
+        self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
+        self.renewed_mono_ms.store(began_mono_ms, Ordering::Relaxed);
+        self.journal_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Returns whether the attempt is over.
+    fn resync(&self, appender: &mut Appender) -> Result<bool, Unavailable> {
+        appender.resyncs += 1;
+        match appender.chain.resync()? {
+            Resync::Continues { .. } if is_in(Bug::FoundGroupConfirmed) => {
+                (appender.confirmed, appender.chain.confirmed) = (appender.formed, appender.chain.end());
+            }
+            Resync::Continues { resent } => {
+                self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
+                return Ok(false);
+            }
+            Resync::Overtaken | Resync::Trimmed => self.end(DEPOSED),
+            Resync::Halted(reason) => self.end(&halted_advice(&reason)),
+        }
+        Ok(true)
+    }
+
+    /// A group's bytes are fixed from here on. After a failure it is empty, so that unconfirmed groups cannot pile up.
+    fn form(&self, appender: &mut Appender) -> Row {
+        let (setup, end) = (&self.mirror.setup, appender.chain.end());
+        let mut state = self.mirror.state.lock();
+        let queue = &mut state.queue;
+        let (entries, is_cut) = if appender.failures == 0 { queue.take() } else { (Vec::new(), false) };
+        if is_in(Bug::RetriedGroupGrows) && appender.failures > 0 {
+            // These entries were added to the retried group, but the journal has its first version.
+            drop(queue.take());
+        }
+        queue.groups += 1;
+        appender.formed = (queue.pushed - queue.entries.len() as u64, queue.groups);
+        drop(state);
+        let raises = appender.trimmed.take() == Some((end.lap, appender.resyncs));
+        let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap + i64::from(raises) };
+        if is_cut {
+            appender.last_cut = at;
+        }
+        let (wall_ms, confirmed) = (setup.timing.now().wall_ms, appender.chain.confirmed.number);
+        Group { predecessor: end.writer, wall_ms, confirmed, entries }.encode(at)
+    }
+
+    /// The position of the last cut, once it is confirmed.
+    pub(super) fn last_cut(&self) -> Position {
+        self.appender.lock().last_cut
+    }
+
+    /// Empties the journal's oldest table, given the position of a checkpoint whose manifest is in the bucket. Returns
+    /// false if it should be tried again. The database keeps that checkpoint's lap and the one before.
+    pub fn trim(&self, checkpoint: Position) -> Result<bool, Unavailable> {
+        let appender = self.appender.lock();
+        let (at, resyncs) = (appender.chain.confirmed, appender.resyncs);
+        drop(appender);
+        if at.lap != checkpoint.lap {
+            return Ok(true);
+        }
+        let is_trimmed = self.control.lock().trim(at)?;
+        if is_trimmed {
+            self.appender.lock().trimmed = Some((at.lap, resyncs));
+        }
+        Ok(is_trimmed)
+    }
+
+    /// Confirms all entries and a last one, after which a follower takes over at once. No thread may send any more.
+    pub fn resign(&self) -> Result<(), StoreError> {
+        self.mirror.state.lock().queue.push(Some(Entry::Resign));
+        let confirmed = self.confirm();
+        self.end("this broker has resigned");
+        confirmed
+    }
+
+    /// Makes every [`confirm`](Self::confirm) fail from now on, also one that is retrying.
+    pub fn end(&self, why: &str) {
+        self.ended.get_or_init(|| why.to_owned());
+    }
+
+    /// Fails with `Broken` if the process must restart.
+    pub fn check(&self) -> Result<(), StoreError> {
+        self.ended.get().map_or_else(|| self.mirror.cache.check(), |why| Err(StoreError::Broken(why.clone())))
+    }
+
+    /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
+    pub fn announce(&self) -> Result<Roster, Unavailable> {
+        let mut control = self.control.lock();
+        let roster = announce(&mut **control, &self.mirror.setup, true, self.position())?;
+        roster.halted.iter().for_each(|reason| self.end(&halted_advice(reason)));
+        self.journal_bytes.store(control.bounds()?.bytes, Ordering::Relaxed);
+        Ok(roster)
+    }
+
+    pub(super) fn open_name(&self) -> OpenName<'_> {
+        let mut names = self.names.lock();
+        let name = names.next;
+        names.next.counter += 1;
+        if !is_in(Bug::NameClosedBeforeStored) {
+            names.open.insert(name);
+        }
+        OpenName(self, name)
+    }
+
+    /// The lowest name that is unused or open.
+    pub(super) fn floor(&self) -> ObjectName {
+        let names = self.names.lock();
+        names.open.first().copied().unwrap_or(names.next)
+    }
+
+    /// The number of the newest confirmed group.
+    pub fn position(&self) -> i64 {
+        self.confirmed.load(Ordering::Relaxed)
+    }
+
+    /// When the last successful append began. Nobody has taken over before then.
+    pub fn renewed_mono_ms(&self) -> i64 {
+        self.renewed_mono_ms.load(Ordering::Relaxed)
+    }
+
+    /// Why the last append has failed, if it has.
+    pub fn outage(&self) -> Option<String> {
+        self.outage.lock().clone()
+    }
+
+    /// The space that the journal takes in the database.
+    pub fn journal_bytes(&self) -> u64 {
+        self.journal_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The size of all groups that this leader has appended.
+    pub fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Relaxed)
+    }
+
+    /// A number that rises whenever a file or a row changes.
+    pub fn changes(&self) -> u64 {
+        self.mirror.state.lock().queue.changes
+    }
+
+    /// How many `Stored` entries are in no group yet.
+    #[cfg(simulator)]
+    pub fn queued_pieces(&self) -> usize {
+        let state = self.mirror.state.lock();
+        state.queue.entries.iter().filter(|entry| matches!(entry, Some(Entry::Stored { .. }))).count()
+    }
+
+    #[cfg(simulator)]
+    pub fn is_author_of(&self, manifest: &str) -> bool {
+        manifest.contains(&format!("-{:020}-", self.mirror.setup.writer))
+    }
+}

@@ -1,0 +1,126 @@
+//! The `meta.db` of a broker in cluster mode. It changes only by the commits of the cluster's journal, on the leader too.
+//!
+//! It is a cache, so nothing is flushed and it has no write-ahead log. Between two calls its file is a complete database,
+//! which a checkpoint copies.
+
+use std::path::Path;
+
+use rusqlite::{Connection, OptionalExtension};
+
+use super::boot::{create_tables, open_file, ranges};
+use super::checksum::Checksum;
+use super::load::Tables;
+use super::redo::{self, KnownRows};
+use super::{access, quotas, schema, subscriptions};
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::Rows;
+use crate::engine::log::Incarnations;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+use crate::store::names::META;
+
+pub struct Replica {
+    db: Connection,
+    checksum: Checksum,
+}
+
+/// What a new leader starts from.
+pub struct Startup {
+    pub rows: LoadedRows,
+    pub starts: Incarnations,
+    /// Stores the new incarnation. It must be the leader's first commit.
+    pub commit: Vec<u8>,
+}
+
+/// Encodes a commit for [`Replica::apply`].
+pub fn encode_commit(number: u64, rows: &Rows) -> Result<Vec<u8>, StoreError> {
+    if is_in(Bug::AccessRowsLeftOut) && !rows.changes().all(|(key, _)| super::is_journaled(key)) {
+        return encode_commit(number, &Rows::default());
+    }
+    redo::encode(number, rows).map_err(broken)
+}
+
+/// Whatever goes wrong with a cache, a restart replaces it.
+fn broken(error: impl std::fmt::Display) -> StoreError {
+    StoreError::Broken(format!("the replica of meta.db in the cache: {error}"))
+}
+
+fn connect(root: &Path) -> Result<Connection, StoreError> {
+    let db = open_file(&root.join(META)).map_err(broken)?;
+    let settings = "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA temp_store = MEMORY;
+                    PRAGMA cell_size_check = ON; PRAGMA secure_delete = ON";
+    db.execute_batch(settings).map_err(broken)?;
+    db.set_prepared_statement_cache_capacity(96);
+    Ok(db)
+}
+
+impl Replica {
+    /// Creates the replica of an empty cluster in `root`.
+    pub fn create(root: &Path) -> Result<Self, StoreError> {
+        let (mut db, mut checksum) = (connect(root)?, Checksum::default());
+        schema::migrate(&mut db, 0).map_err(broken)?;
+        let created = create_tables(&db).and_then(|()| {
+            [access::TABLES, quotas::TABLE, subscriptions::TABLE]
+                .into_iter()
+                .try_for_each(|it| db.execute_batch(it))?;
+            checksum.recompute(&db)?;
+            checksum.store(&db)
+        });
+        created.map_err(broken)?;
+        Ok(Self { db, checksum })
+    }
+
+    /// Opens and verifies a checkpoint's copy in `root`.
+    pub fn open(root: &Path) -> Result<Self, StoreError> {
+        let db = connect(root)?;
+        schema::check(&db)?;
+        let checksum = Checksum::verify(&db)?.ok_or_else(|| broken("its checksum is missing"))?;
+        Ok(Self { db, checksum })
+    }
+
+    /// Runs commits in one transaction, and writes only the last change of each row.
+    pub fn apply(&mut self, commits: &[impl AsRef<[u8]>]) -> Result<(), StoreError> {
+        let mut statements = Vec::new();
+        for commit in commits {
+            let (_, own) = redo::split(commit.as_ref()).ok_or_else(|| broken("a commit has an unknown version"))?;
+            statements.extend_from_slice(own);
+        }
+        if statements.is_empty() {
+            return Ok(());
+        }
+        self.checksum.commits = self.checksum.commits.saturating_add(commits.len() as u64);
+        self.execute(&statements).map_err(broken)
+    }
+
+    fn execute(&mut self, statements: &[u8]) -> Result<(), rusqlite::Error> {
+        let db = self.db.transaction()?;
+        let last_decision = db.prepare_cached("SELECT max(seq) FROM owed")?.query_row([], |row| row.get(0))?;
+        let needed = redo::last_changes(statements, last_decision)?;
+        redo::execute(&db, &needed, &mut self.checksum, &mut KnownRows::default())?;
+        self.checksum.store(&db)?;
+        db.commit()
+    }
+
+    /// Checks every page and row as they are in the file, so that no damage of the cache reaches the bucket or a client.
+    pub fn verify(&self) -> Result<(), StoreError> {
+        self.db.execute_batch("PRAGMA shrink_memory").map_err(broken)?;
+        match Checksum::verify(&self.db) {
+            Ok(stored) if stored == Some(self.checksum) => Ok(()),
+            Ok(_) | Err(StoreError::Damaged(_)) => Err(broken("its rows do not match their checksum")),
+            Err(error) => Err(broken(error)),
+        }
+    }
+
+    pub fn load(&self) -> Result<LoadedRows, StoreError> {
+        self.verify()?;
+        Tables { db: &self.db }.load()
+    }
+
+    /// Reads all rows and chooses the next incarnation, without storing it.
+    pub fn startup(&self, cluster_id: &str, wall_ms: i64) -> Result<Startup, StoreError> {
+        let rows = self.load()?;
+        let before = self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional();
+        let starts = Incarnations::take_over(ranges(&self.db).map_err(broken)?, before.map_err(broken)?, wall_ms);
+        Ok(Startup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
+    }
+}

@@ -1,0 +1,308 @@
+//! Cluster mode on the back ends in memory. `conformance/cluster` does the same with processes and real servers.
+//!
+//! With `ONCELOG_TEST_CLUSTER=1`, the in-process brokers of all other tests run in cluster mode too.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
+use oncelog::clock::Clock;
+use oncelog::config::Config;
+use oncelog::server::{BackEnds, Dependencies, start};
+use oncelog::store::cluster::memory::{MemJournal, MemObjects};
+use oncelog::store::cluster::{Bucket, Claimed, Follower, RestoreRequest, Setup, restore};
+use oncelog_test_support::child::{eventually, free_port, page, series};
+use tempfile::TempDir;
+
+use crate::broker::{TestBroker, config};
+use crate::raw::Client;
+use crate::raw::batch::{Batch, Pid};
+use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::data::{LATEST, fetch_request, list_offsets_request, produce_request};
+use crate::raw::http::request;
+
+/// The tests that keep their single node: why, and the beginnings of their names.
+const LOCAL: &[(&str, &[&str])] = &[
+    (
+        "backup, verify and repair work on a single node's directory",
+        &[
+            "backup::",
+            "repair::",
+            "verify::a_backup",
+            "compaction::no_segment_is_replaced_during_a_backup",
+            "compaction::the_latest_committed_value_stays",
+            "security::stored::changes_are_audited_and_survive_a_kill_and_a_backup",
+            "security::http::rights::every_route",
+        ],
+    ),
+    (
+        "they change files or the page cache behind the broker's back",
+        &[
+            "large_fetches::a",
+            "large_fetches::damage",
+            "large_fetches::limits",
+            "names::",
+            "scrub::",
+            "recovery::a_lost_meta_db",
+            "recovery::a_torn_tail",
+            "recovery::index_files",
+            "recovery::zeros",
+            "compaction::a_damaged_segment",
+            "console::records::records_are_shown_up_to_a_damaged_batch",
+            "share_groups::records_that_cannot_be_read",
+        ],
+    ),
+    (
+        "only a single node has a reserve, opens its port early, and can keep its epoch in a restart",
+        &["full_disk::the_disk_reserve", "listeners::the_port_opens_before", "recreated::a_restart_keeps"],
+    ),
+];
+
+const KAFKA_STORAGE_ERROR: i16 = 56;
+
+#[derive(Clone, Default)]
+pub(crate) struct MemBackEnds {
+    journal: MemJournal,
+    objects: MemObjects,
+}
+
+impl MemBackEnds {
+    pub(crate) fn connect(&self) -> BackEnds {
+        let journal = self.journal.clone();
+        BackEnds { connect: Arc::new(move || Box::new(journal.clone())), objects: Arc::new(self.objects.clone()) }
+    }
+
+    fn setup(&self, dir: &TempDir) -> Setup {
+        self.connect().setup(&config(dir), dir.path(), &Clock::system()).unwrap()
+    }
+}
+
+pub(crate) fn is_mode_of_this_test() -> bool {
+    let is_local = |name: &str| LOCAL.iter().flat_map(|(_, names)| *names).any(|local| name.starts_with(local));
+    std::env::var("ONCELOG_TEST_CLUSTER").is_ok_and(|value| value == "1")
+        && !std::thread::current().name().is_some_and(is_local)
+}
+
+pub(crate) fn enable(config: &mut Config) {
+    config.cluster.is_enabled = true;
+    config.cluster.checkpoint_interval_ms = 300;
+}
+
+fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
+    let broker = TestBroker::with(|config| {
+        enable(config);
+        change(config);
+    });
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 2), 0);
+    (broker, client)
+}
+
+fn metric(broker: &TestBroker, name: &str) -> f64 {
+    series(&page(&broker.admin().to_string(), "/metrics").unwrap())[name]
+}
+
+fn readiness(broker: &TestBroker) -> String {
+    readiness_at(broker.admin())
+}
+
+fn readiness_at(admin: SocketAddr) -> String {
+    std::io::read_to_string(request(admin, "GET /readyz", &[], "").body).unwrap()
+}
+
+/// Begins a transaction with one record in each partition.
+fn begin(client: &mut Client, id: &str) -> Pid {
+    let producer = client.owner(id);
+    assert_eq!(client.add_partitions(id, producer, &[("t", 0), ("t", 1)]), [0, 0]);
+    for part in [0, 1] {
+        assert_eq!(client.produce("t", part, Some(id), &Batch::transactional(producer, 0, 1).values(id, 1)).code, 0);
+    }
+    producer
+}
+
+fn commit(client: &mut Client, id: &str) {
+    let producer = begin(client, id);
+    assert_eq!(client.end_txn(id, producer, true), 0);
+}
+
+fn counts(client: &mut Client) -> [usize; 2] {
+    [0, 1].map(|part| client.read_all("t", part, ReadCommitted).len())
+}
+
+fn large() -> Batch {
+    Batch::plain(1).values(&"x".repeat(500_000), 1)
+}
+
+/// Waits for a checkpoint whose cut is after this call.
+fn await_checkpoint(broker: &TestBroker) {
+    let (running, objects) = (broker.running(), Arc::new(broker.back_ends.objects.clone()));
+    let (bucket, position) = (
+        Bucket::new(objects, &running.broker.identity().cluster_id),
+        running.broker.leadership().unwrap().writer.position(),
+    );
+    eventually("a checkpoint", || bucket.manifests().unwrap().pop().filter(|at| at.number > position + 1));
+}
+
+fn evict(broker: &TestBroker) {
+    await_checkpoint(broker);
+    broker.running().broker.leadership().unwrap().writer.mirror().evict_down_to(0);
+}
+
+#[test]
+fn an_open_transaction_survives_the_loss_of_the_disk() {
+    let (mut broker, mut client) = leader(|_| {});
+    commit(&mut client, "early");
+    await_checkpoint(&broker);
+    let (open, before) = (begin(&mut client, "open"), broker.running().broker.identity().clone());
+    broker.crash();
+    std::fs::remove_dir_all(&broker.config().data_dir).unwrap();
+    broker.start_again(|_| {});
+    let (mut client, after) = (broker.connect(), broker.running().broker.identity());
+    assert!(after.cluster_id == before.cluster_id && after.incarnation > before.incarnation);
+    assert_eq!(counts(&mut client), [1, 1]);
+    assert_eq!(client.end_txn("open", open, true), 0);
+    assert_eq!(counts(&mut client), [2, 2]);
+}
+
+#[test]
+fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
+    let (mut first, mut client) = leader(|_| {});
+    let open = begin(&mut client, "open");
+    let (dir, runtime) = (TempDir::new().unwrap(), tokio::runtime::Runtime::new().unwrap());
+    let (mut config, admin, port) = (config(&dir), free_port(), free_port());
+    enable(&mut config);
+    // Only a resignation can end this lease within the test.
+    (config.cluster.lease_ms, config.admin.bind.port) = (3_600_000, admin);
+    config.listeners.open(oncelog::config::ListenerName::External).bind.port = port;
+    let dependencies = Dependencies { back_ends: Some(first.back_ends.connect()), ..Dependencies::real(&config) };
+    let second = runtime.spawn(start(config, dependencies));
+    let admin = format!("127.0.0.1:{admin}");
+    eventually("an open port", || page(&admin, "/livez"));
+    eventually("following", || readiness_at(admin.parse().unwrap()).contains("following another broker").then_some(()));
+    assert!(page(&admin, "/metrics").unwrap().contains("oncelog_cluster_leader 0"));
+    assert!(Client::try_connect(([127, 0, 0, 1], port).into()).is_err());
+    first.stop();
+    let second = runtime.block_on(second).unwrap().unwrap();
+    let mut client = Client::connect(second.external().unwrap());
+    assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [1, 1]));
+    runtime.block_on(second.stop()).unwrap();
+}
+
+/// The database is away while the requests arrive, so the leader cannot find out first that it is deposed.
+#[test]
+fn a_deposed_leader_gives_no_answer_that_it_could_get_wrong() {
+    let (mut broker, mut client) = leader(|config| config.cluster.lease_ms = 3_600_000);
+    commit(&mut client, "a");
+    let (dir, journal) = (TempDir::new().unwrap(), broker.back_ends.journal.clone());
+    journal.set_away(true);
+    let [mut beyond, mut latest, mut refused] = [(); 3].map(|()| broker.connect());
+    beyond.send::<FetchRequest>(11, &fetch_request("t", 0, 100, ReadCommitted));
+    latest.send::<ListOffsetsRequest>(5, &list_offsets_request("t", 0, LATEST, ReadCommitted));
+    refused.send::<ProduceRequest>(9, &produce_request("new", 0, None, Batch::plain(1).bytes()));
+    assert_eq!(
+        client.fetch("t", 0, 0, ReadCommitted).shown(ReadCommitted).len(),
+        1,
+        "confirmed records are still served"
+    );
+    assert_eq!(metric(&broker, "oncelog_ready"), 1.0);
+    let mut follower =
+        Box::new(Follower::start(&Setup { connect: journal.unaffected(), ..broker.back_ends.setup(&dir) }).unwrap());
+    while follower.poll().unwrap().groups > 0 {}
+    assert!(matches!(follower.claim().unwrap(), Claimed::Won(_)));
+    journal.set_away(false);
+    eventually("the leader ends", || broker.is_broken().then_some(()));
+    broker.crash();
+    for (name, mut client) in [("Fetch", beyond), ("ListOffsets", latest), ("Produce", refused)] {
+        assert!(client.try_receive_frame().is_err(), "{name} is answered");
+    }
+}
+
+#[test]
+fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
+    let (broker, mut client) = leader(|_| {});
+    let open = begin(&mut client, "open");
+    let mut waiting = broker.connect();
+    broker.back_ends.journal.set_away(true);
+    waiting.send::<ProduceRequest>(9, &produce_request("t", 0, None, Batch::plain(1).bytes()));
+    assert!(waiting.ended().received.is_empty(), "the request in flight gets no answer");
+    eventually("not ready", || readiness(&broker).contains("cut off from the database").then_some(()));
+    assert!(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)).is_err());
+    eventually("a scrape", || (metric(&broker, "oncelog_cluster_leader") == 0.0).then_some(()));
+    broker.back_ends.journal.set_away(false);
+    eventually("ready", || readiness(&broker).contains("\nready\n").then_some(()));
+    assert_eq!((broker.connect().end_txn("open", open, true), broker.is_broken()), (0, false));
+}
+
+#[test]
+fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
+    let (broker, mut client) = leader(|_| {});
+    assert_eq!(client.produce("t", 0, None, &large()).code, 0);
+    evict(&broker);
+    broker.back_ends.objects.set_away(true);
+    let cold = client.fetch("t", 0, 0, ReadCommitted);
+    assert_eq!((cold.code, cold.records.len(), cold.high_watermark), (0, 0, 1));
+    commit(&mut client, "a");
+    eventually("a warning", || readiness(&broker).contains("a checkpoint cannot go on").then_some(()));
+    broker.back_ends.objects.set_away(false);
+    eventually("the records", || (!client.fetch("t", 0, 0, ReadCommitted).records.is_empty()).then_some(()));
+    assert_eq!(counts(&mut client), [2, 1]);
+}
+
+#[test]
+fn a_full_journal_refuses_records_until_a_checkpoint_has_emptied_it() {
+    let (broker, mut client) = leader(|config| config.cluster.journal_bytes = Some(4 << 20));
+    let open = begin(&mut client, "open");
+    broker.back_ends.objects.set_away(true);
+    eventually("a refusal", || (client.produce("t", 0, None, &large()).code == KAFKA_STORAGE_ERROR).then_some(()));
+    assert_eq!(client.end_txn("open", open, true), 0);
+    broker.back_ends.objects.set_away(false);
+    eventually("space", || (client.produce("t", 1, None, &Batch::plain(1)).code == 0).then_some(()));
+}
+
+#[test]
+fn a_lost_object_fails_its_reads_and_skips_nothing() {
+    let (broker, mut client) = leader(|_| {});
+    assert_eq!(client.produce("t", 0, None, &large()).code, 0);
+    evict(&broker);
+    broker.back_ends.objects.with(|objects| objects.retain(|_, bytes| bytes.len() < 400_000));
+    assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, KAFKA_STORAGE_ERROR);
+    eventually("a count", || (metric(&broker, "oncelog_cluster_lost_pieces_total") > 0.0).then_some(()));
+    assert_eq!(client.produce("t", 1, None, &Batch::plain(1)).code, 0);
+    await_checkpoint(&broker);
+}
+
+#[test]
+fn the_bucket_alone_restores_whole_transactions() {
+    let (mut broker, mut client) = leader(|_| {});
+    commit(&mut client, "kept");
+    let open = begin(&mut client, "open");
+    await_checkpoint(&broker);
+    broker.back_ends.objects.set_away(true);
+    assert_eq!(client.end_txn("open", open, true), 0);
+    broker.crash();
+    broker.back_ends = MemBackEnds { journal: MemJournal::default(), objects: broker.back_ends.objects.fork() };
+    let dir = TempDir::new().unwrap();
+    let refused = Follower::start(&broker.back_ends.setup(&dir)).err().unwrap();
+    assert!(refused.to_string().contains("oncelog cluster restore"), "{refused}");
+    let run =
+        |force| restore(&broker.back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {});
+    assert!(run(false).unwrap_err().to_string().contains("less than two minutes old"));
+    assert!(!run(true).unwrap().has_journal);
+    broker.start_again(|_| {});
+    let mut client = broker.connect();
+    assert_eq!(counts(&mut client), [1, 1]);
+    assert_eq!((client.end_txn("open", open, false), counts(&mut client)), (0, [1, 1]));
+}
+
+#[test]
+fn a_directory_belongs_to_one_mode() {
+    for (is_cluster, expected) in [(true, "holds the cache of a cluster"), (false, "holds the data of a single node")] {
+        let mut broker = TestBroker::with(|config| config.cluster.is_enabled = is_cluster);
+        broker.stop();
+        let mut other = broker.config().clone();
+        other.cluster.is_enabled = !is_cluster;
+        let dependencies = Dependencies::real(&other);
+        let refused = tokio::runtime::Runtime::new().unwrap().block_on(start(other, dependencies)).err().unwrap();
+        assert!(refused.to_string().contains(expected), "{refused}");
+    }
+}

@@ -1,0 +1,381 @@
+//! Brokers of one cluster on the back ends in memory: a leader, followers, and deposed leaders that go on.
+//!
+//! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
+//! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, and `answers.rs` a deposed leader.
+
+pub mod answers;
+pub mod files;
+mod process;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use crate::dice::Dice;
+use crate::engine::Now;
+use crate::runtime::harness::{Db, Harness};
+use crate::store::StoreError;
+use crate::store::cluster::backend::SharedJournal;
+use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
+use crate::store::cluster::{Bucket, Checkpoint, Claimed, Finished, Follower, Limits, RestoreRequest, Writer, restore};
+use crate::store::mem_disk::MemDisk;
+pub use process::KILLED;
+use process::{Process, SimTiming};
+
+const ID: &str = "cluster";
+
+/// A rate of n means once in n steps of the cluster, and 0 means never.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Rates {
+    pub checkpoints: u64,
+    pub evictions: u64,
+    pub followers: u64,
+    pub database_faults: u64,
+    pub bucket_faults: u64,
+    /// Fail-overs that lose confirmed groups, which the leader still has.
+    pub lossy_fail_overs: u64,
+    /// These three are rates among take-overs: the old leader lives on, the database fails over, a restore comes first.
+    pub zombies: u64,
+    pub fail_overs: u64,
+    pub restores: u64,
+}
+
+impl Rates {
+    pub fn new(dice: &mut Dice) -> Self {
+        let mut some = |chances: &[u64]| if dice.once_in(4) { 0 } else { dice.pick(chances) };
+        Self {
+            checkpoints: some(&[3, 10, 40]),
+            evictions: some(&[5, 40]),
+            followers: some(&[10, 60]),
+            database_faults: some(&[6, 40]),
+            bucket_faults: some(&[10, 60]),
+            lossy_fail_overs: some(&[20, 100]),
+            zombies: some(&[1, 3]),
+            fail_overs: some(&[2, 4]),
+            restores: some(&[4, 15]),
+        }
+    }
+}
+
+/// A process that has led, with its work on checkpoints.
+pub struct Leader {
+    pub writer: Arc<Writer>,
+    pub process: Process,
+    pub checkpoint: Option<Checkpoint>,
+    /// The checkpoint after which the journal is still to be trimmed, and that whose garbage is still to be collected.
+    untrimmed: Option<Finished>,
+    uncollected: Option<Finished>,
+    claimed_at: i64,
+}
+
+/// What a step has done, as far as a model must know.
+#[derive(Debug)]
+pub enum Did {
+    Cut,
+    Collect(Finished),
+    Other,
+}
+
+pub struct Cluster {
+    pub dice: Dice,
+    pub rates: Rates,
+    pub journal: MemJournal,
+    pub objects: MemObjects,
+    pub leader: Option<Leader>,
+    /// The next leader dies after this many entries.
+    pub next_dies_after: Option<usize>,
+    timing: Arc<SimTiming>,
+    limits: Limits,
+    followers: Vec<(Box<Follower>, Process)>,
+    zombies: Vec<Leader>,
+    /// A leader that has claimed while the harness still runs on the one before.
+    successor: Option<Leader>,
+    processes: i64,
+}
+
+pub type Shared = Rc<RefCell<Cluster>>;
+
+impl Leader {
+    /// Takes the next step of a checkpoint, or begins one if it `may_cut`.
+    pub fn upkeep(&mut self, may_cut: bool) -> Result<Did, StoreError> {
+        if let Some(checkpoint) = &mut self.checkpoint {
+            if let Some(finished) = checkpoint.step(&self.writer)? {
+                (self.checkpoint, self.untrimmed, self.uncollected) = (None, Some(finished.clone()), Some(finished));
+            }
+        } else if let Some(finished) = self.untrimmed.take() {
+            self.writer.trim(finished.at)?;
+        } else if let Some(finished) = self.uncollected.take() {
+            return finished.collect_garbage(&self.writer).map(|_| Did::Collect(finished));
+        } else if may_cut {
+            self.checkpoint = Some(Checkpoint::begin(&self.writer)?);
+            return Ok(Did::Cut);
+        }
+        Ok(Did::Other)
+    }
+}
+
+impl Cluster {
+    pub fn new(seed: u64, rates: Rates) -> Self {
+        let mut dice = Dice::new(seed);
+        let (cache_bytes, history_ms) = (dice.pick(&[4_000, 30_000, 1 << 30]), dice.pick(&[0, 300, 5_000]));
+        Self {
+            dice,
+            rates,
+            journal: MemJournal::default(),
+            objects: MemObjects::default(),
+            leader: None,
+            next_dies_after: None,
+            timing: Arc::default(),
+            limits: Limits { cache_bytes, journal_bytes: 1 << 30, copies_bytes: 100_000, history_ms },
+            followers: Vec::new(),
+            zombies: Vec::new(),
+            successor: None,
+            processes: 0,
+        }
+    }
+
+    pub fn shared(self) -> Shared {
+        Rc::new(RefCell::new(self))
+    }
+
+    /// Returns another cluster with a copy of the bucket, and an empty database.
+    #[must_use]
+    pub fn fork_bucket(&self) -> Self {
+        Self {
+            objects: self.objects.fork(),
+            processes: self.processes,
+            timing: Arc::clone(&self.timing),
+            ..Self::new(0, Rates::default())
+        }
+    }
+
+    pub(crate) fn db(cluster: &Shared) -> Db {
+        let cluster = Rc::clone(cluster);
+        let take_over = move |now| {
+            let mut cluster = cluster.borrow_mut();
+            cluster.set_time(now);
+            cluster.take_over()
+        };
+        Db::Cluster { take_over: Rc::new(take_over), writer: None }
+    }
+
+    pub fn set_time(&self, now: Now) {
+        self.timing.set(now);
+    }
+
+    pub fn leader(&mut self) -> &mut Leader {
+        self.leader.as_mut().expect("a leader")
+    }
+
+    fn process(&mut self) -> Process {
+        self.processes += 1;
+        Process::new(self.processes, (&self.journal, &self.objects), &self.timing, self.limits)
+    }
+
+    /// Runs one step beside a harness, which ends if its leader must.
+    pub(crate) fn step_beside(cluster: &Shared, harness: &mut Harness) {
+        let mut cluster = cluster.borrow_mut();
+        cluster.set_time(harness.now);
+        if let Err(error) = cluster.step() {
+            harness.fail(&error.to_string());
+        }
+        harness.lost_power();
+    }
+
+    /// Runs one step of any process, or injects a fault. An error ends the leader.
+    pub fn step(&mut self) -> Result<Did, StoreError> {
+        self.inject_faults();
+        let rates = self.rates;
+        let did = match self.dice.roll(6) {
+            0 | 1 => {
+                let may_cut = self.dice.once_in(rates.checkpoints);
+                self.leader().upkeep(may_cut)
+            }
+            2 => self.step_follower().map(|()| Did::Other),
+            3 => self.step_zombie().map(|()| Did::Other),
+            4 if self.dice.once_in(rates.lossy_fail_overs) => {
+                let led = self.leader().writer.position() - self.leader().claimed_at;
+                self.journal.fail_over(self.dice.ms(4).min(led));
+                self.leader().writer.confirm().map(|()| Did::Other)
+            }
+            4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
+            _ => {
+                let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
+                evicts.then(|| mirror.evict_down_to(0));
+                mirror.tidy().map(|()| Did::Other)
+            }
+        };
+        if self.dice.once_in(5) {
+            self.check_journal();
+        }
+        match did {
+            Err(StoreError::Busy(_)) => Ok(Did::Other),
+            Err(StoreError::Damaged(why)) => panic!("the leader finds damage: {why}"),
+            did => did,
+        }
+    }
+
+    fn inject_faults(&mut self) {
+        use JournalFault::{AnswerLost, FailOver, Late, Pass, Refused, Unconfirmed};
+        if self.dice.once_in(self.rates.database_faults) {
+            for _ in 0..=self.dice.roll(3) {
+                self.journal.inject(self.dice.pick(&[
+                    Pass,
+                    Refused,
+                    AnswerLost,
+                    Unconfirmed,
+                    Unconfirmed,
+                    Late(0),
+                    Late(2),
+                    FailOver,
+                ]));
+            }
+        }
+        if self.dice.once_in(self.rates.bucket_faults) {
+            self.objects.inject(self.dice.pick(&[BucketFault::Refused, BucketFault::AnswerLost]));
+        }
+    }
+
+    fn step_follower(&mut self) -> Result<(), StoreError> {
+        if self.followers.len() < 2 && self.dice.once_in(self.rates.followers) {
+            let follower = self.start_follower();
+            self.followers.extend(follower);
+        } else if !self.followers.is_empty() {
+            let chosen = self.dice.index(self.followers.len());
+            if unless_behind(self.followers[chosen].0.poll()).is_none() {
+                self.followers.remove(chosen);
+            }
+        }
+        Ok(())
+    }
+
+    fn start_follower(&mut self) -> Option<(Box<Follower>, Process)> {
+        let process = self.process();
+        match Follower::start(&process.setup()) {
+            Ok(follower) => Some((Box::new(follower), process)),
+            Err(StoreError::Busy(why)) if why.contains("does not answer") => None,
+            Err(error) => panic!("a broker cannot start: {error}"),
+        }
+    }
+
+    /// A deposed leader may go on with anything but a confirm. It often sleeps through several checkpoints first.
+    fn step_zombie(&mut self) -> Result<(), StoreError> {
+        if self.zombies.is_empty() || !self.dice.once_in(12) {
+            return Ok(());
+        }
+        let chosen = self.dice.index(self.zombies.len());
+        let zombie = &mut self.zombies[chosen];
+        if self.dice.once_in(2) {
+            assert!(zombie.writer.confirm().is_err(), "a deposed leader confirms a group");
+        } else if !matches!(zombie.upkeep(true), Err(StoreError::Broken(_))) {
+            return Ok(());
+        }
+        self.zombies.remove(chosen);
+        Ok(())
+    }
+
+    /// The journal is one chain without gaps, it reaches back to the newest manifest, and nobody has halted it.
+    pub fn check_journal(&self) {
+        let rows = self.journal.rows();
+        for pair in rows.windows(2) {
+            assert_eq!(
+                pair[0].at.number + 1,
+                pair[1].at.number,
+                "the journal has a fork or a gap: {:?}",
+                (pair[0].at, pair[1].at)
+            );
+        }
+        let newest = Bucket::new(Arc::new(self.objects.fork()), ID).manifests().unwrap().pop().unwrap_or_default();
+        assert!(rows.iter().any(|row| row.at == newest), "the journal lacks the newest checkpoint {newest:?}");
+        assert_eq!(self.journal.fork().identity().unwrap().unwrap().halted, None, "the cluster is halted");
+    }
+
+    /// Stops all faults for good.
+    pub fn calm(&mut self) {
+        self.rates = Rates { checkpoints: self.rates.checkpoints, evictions: self.rates.evictions, ..Rates::default() };
+        self.next_dies_after = None;
+        self.leader.iter().for_each(|leader| leader.process.die_after(None));
+        self.journal.clear_faults();
+        self.objects.clear_faults();
+    }
+
+    /// Lets another broker claim while the leader still runs. The next take-over continues with it.
+    pub fn depose(&mut self) {
+        self.successor = Some(self.claim());
+    }
+
+    /// Ends the leader, or leaves it running as deposed. Returns the next one and its cache.
+    pub fn take_over(&mut self) -> (Arc<Writer>, MemDisk) {
+        let old = self.leader.take().filter(|old| {
+            let lives = old.writer.check().is_ok() && self.dice.once_in(self.rates.zombies);
+            (!lives).then(|| old.writer.end(KILLED));
+            lives
+        });
+        if self.successor.is_none() && self.dice.once_in(self.rates.fail_overs) {
+            self.journal.fail_over(0);
+            self.followers.retain(|_| self.dice.once_in(2));
+        }
+        if self.successor.is_none() && self.dice.once_in(self.rates.restores) {
+            self.restore(None);
+        }
+        let leader = self.successor.take().unwrap_or_else(|| self.claim());
+        self.zombies.extend(old);
+        self.zombies.drain(..self.zombies.len().saturating_sub(3)).for_each(drop);
+        leader.process.die_after(self.next_dies_after.take());
+        self.check_journal();
+        let leader = self.leader.insert(leader);
+        (Arc::clone(&leader.writer), leader.process.cache.clone())
+    }
+
+    /// Runs the operator's command, and returns whether there was a checkpoint to restore.
+    pub fn restore(&mut self, at_wall_ms: Option<i64>) -> bool {
+        self.journal.clear_faults();
+        self.objects.clear_faults();
+        if Bucket::new(Arc::new(self.objects.clone()), ID).manifests().unwrap().is_empty() {
+            return false;
+        }
+        let restored =
+            restore(&self.process().setup(), RestoreRequest { at_wall_ms, force: true, lease_ms: 0 }, &|_| {});
+        assert_eq!(
+            restored.unwrap_or_else(|error| panic!("a restore fails: {error}")).missing_objects,
+            0,
+            "objects are lost"
+        );
+        true
+    }
+
+    fn claim(&mut self) -> Leader {
+        for _ in 0..1_000 {
+            let kept = (!self.followers.is_empty() && !self.dice.once_in(4)).then(|| self.followers.remove(0));
+            let Some((mut follower, process)) = kept.or_else(|| self.start_follower()) else { continue };
+            let polled =
+                if follower.is_claiming() { Some(Some(Default::default())) } else { unless_behind(follower.poll()) };
+            let Some(polled) = polled else { continue };
+            if polled.is_some_and(|polled| polled.groups == 0) {
+                follower = match unless_behind(follower.claim()).flatten() {
+                    Some(Claimed::Won(writer)) => return self.won(writer, process),
+                    Some(Claimed::NotYet(follower, _)) => follower,
+                    None => continue,
+                };
+            }
+            self.followers.insert(0, (follower, process));
+        }
+        panic!("P6: nobody takes over");
+    }
+
+    fn won(&mut self, writer: Arc<Writer>, process: Process) -> Leader {
+        process.leads_as(&writer);
+        let claimed_at = writer.position();
+        Leader { writer, process, checkpoint: None, untrimmed: None, uncollected: None, claimed_at }
+    }
+}
+
+/// A follower may fail only by falling behind a trim, which gives `None`. An outage gives `Some(None)`.
+fn unless_behind<T>(result: Result<T, StoreError>) -> Option<Option<T>> {
+    match result {
+        Ok(value) => Some(Some(value)),
+        Err(StoreError::Busy(_)) => Some(None),
+        Err(StoreError::Broken(why)) if why.contains("fallen behind") => None,
+        Err(error) => panic!("a follower fails: {error}"),
+    }
+}

@@ -1,0 +1,182 @@
+//! One simulated process of a cluster: its cache, and its connections to the back ends.
+
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::engine::Now;
+use crate::run::mount;
+use crate::store::cluster::backend::{
+    Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+};
+use crate::store::cluster::memory::{MemJournal, MemObjects, first_entries};
+use crate::store::cluster::{Limits, Setup, Timing, Writer};
+use crate::store::faults::Operation;
+use crate::store::mem_disk::MemDisk;
+
+/// Why a leader ends that the simulator has killed.
+pub const KILLED: &str = "the process is killed";
+
+#[derive(Default)]
+pub(super) struct SimTiming(Mutex<Now>);
+
+impl SimTiming {
+    pub(super) fn set(&self, now: Now) {
+        *self.0.lock() = now;
+    }
+}
+
+impl Timing for SimTiming {
+    fn now(&self) -> Now {
+        *self.0.lock()
+    }
+
+    fn pause(&self, _ms: u64) {}
+}
+
+#[derive(Clone)]
+pub struct Process {
+    pub cache: MemDisk,
+    number: i64,
+    journal: MemJournal,
+    objects: MemObjects,
+    timing: Arc<SimTiming>,
+    limits: Limits,
+    life: Arc<Mutex<Life>>,
+}
+
+#[derive(Default)]
+struct Life {
+    writer: Weak<Writer>,
+    /// How many more entries it appends before it dies.
+    entries_left: Option<usize>,
+    /// The highest group that it has tried to append, and the entries up to there.
+    highest: i64,
+    entries: usize,
+}
+
+impl Process {
+    pub(super) fn new(
+        number: i64,
+        (journal, objects): (&MemJournal, &MemObjects),
+        timing: &Arc<SimTiming>,
+        limits: Limits,
+    ) -> Self {
+        let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
+        Self { cache: MemDisk::default(), number, journal, objects, timing, limits, life: Arc::default() }
+    }
+
+    pub(super) fn setup(&self) -> Setup {
+        let connection = self.clone();
+        Setup {
+            connect: Arc::new(move || Box::new(connection.clone())),
+            objects: Arc::new(self.clone()),
+            cache: Arc::new(self.cache.clone()),
+            cache_root: mount(&self.cache),
+            timing: self.timing.clone(),
+            node: 1,
+            writer: self.number,
+            fresh_id: super::ID.to_owned(),
+            limits: self.limits,
+            has_download_threads: false,
+        }
+    }
+
+    pub(super) fn leads_as(&self, writer: &Arc<Writer>) {
+        *self.life.lock() = Life { writer: Arc::downgrade(writer), highest: writer.position(), ..Life::default() };
+    }
+
+    /// Kills the leader when it has appended so many more entries. A group could end after any entry, so the last is cut.
+    pub fn die_after(&self, entries: Option<usize>) {
+        self.life.lock().entries_left = entries;
+    }
+
+    /// The number of entries that it has appended as the leader.
+    pub fn entries(&self) -> usize {
+        self.life.lock().entries
+    }
+
+    /// The rules for the cache's disk also strike the bucket, so that checks can suspend the faults of both.
+    fn bucket(&self) -> Result<&MemObjects, Unavailable> {
+        let struck = self.cache.faults().check(Operation::Read, Path::new("bucket"));
+        struck.map(|()| &self.objects).map_err(|_| Unavailable("the bucket does not answer".to_owned()))
+    }
+}
+
+impl SharedJournal for Process {
+    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+        self.journal.identity()
+    }
+
+    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.journal.create(id, first)
+    }
+
+    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.journal.recreate(id, first)
+    }
+
+    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+        let mut life = self.life.lock();
+        let Some(writer) = life.writer.upgrade().filter(|_| row.at.number > life.highest) else {
+            return self.journal.append(after, row);
+        };
+        let (shorter, count) = first_entries(row, life.entries_left.unwrap_or(usize::MAX));
+        (life.highest, life.entries) = (row.at.number, life.entries + count);
+        life.entries_left = life.entries_left.map(|left| left - count);
+        if life.entries_left != Some(0) {
+            return self.journal.append(after, row);
+        }
+        writer.end(KILLED);
+        self.journal.append(after, &shorter).and(Err(Unavailable(KILLED.to_owned())))
+    }
+
+    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+        self.journal.read(after)
+    }
+
+    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.journal.contains(at)
+    }
+
+    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+        self.journal.bounds()
+    }
+
+    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.journal.trim(at)
+    }
+
+    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+        self.journal.announce(me, leads)
+    }
+
+    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
+        self.journal.halt(reason)
+    }
+}
+
+impl Objects for Process {
+    fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
+        self.bucket()?.put(name, bytes)
+    }
+
+    fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
+        self.bucket()?.get(name, range)
+    }
+
+    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+        self.bucket()?.list(folder)
+    }
+
+    fn folders(&self) -> Result<Vec<String>, Unavailable> {
+        self.bucket()?.folders()
+    }
+
+    fn delete(&self, names: &[String]) -> Result<(), Unavailable> {
+        self.bucket()?.delete(names)
+    }
+}

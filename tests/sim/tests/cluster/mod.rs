@@ -1,0 +1,83 @@
+//! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
+
+use oncelog_sim::cluster::{answers, files};
+use oncelog_sim::known_bugs::{Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_RUNS};
+use oncelog_sim::run::Mode;
+use oncelog_sim::seeds::{run_in, violation_of};
+use oncelog_sim::{compaction, points};
+
+use super::{SEEN_WITHIN, fresh_skip, say};
+
+/// Returns `SIM_CLUSTER_SEEDS` seeds from `SIM_CLUSTER_FROM` on, or a few fresh ones.
+fn seeds(few: u64) -> std::ops::Range<u64> {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let first = number("SIM_CLUSTER_FROM").unwrap_or((fresh_skip(usize::MAX) as u64) << 20);
+    first..first + number("SIM_CLUSTER_SEEDS").unwrap_or(few)
+}
+
+fn check(seed: u64, violation: Option<String>) {
+    assert!(violation.is_none(), "SIM_CLUSTER_FROM={seed} SIM_CLUSTER_SEEDS=1: {}", violation.unwrap_or_default());
+}
+
+#[test]
+fn files_and_rows_survive_take_overs() {
+    let (seeds, mut restored) = (seeds(100), 0);
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || restored += files::run(seed))));
+    say(&format!("cluster files, seeds {seeds:?}: {restored} checkpoints restored"));
+    assert!(seeds.count() < 100 || restored > 0);
+}
+
+#[test]
+fn transactions_survive_take_overs() {
+    let (seeds, mut committed) = (seeds(150), 0);
+    for verdict in seeds.clone().map(|seed| run_in(Mode::Cluster, seed, None, false)) {
+        committed += verdict.counts[1];
+        check(verdict.seed, verdict.violation);
+    }
+    say(&format!("cluster transactions, seeds {seeds:?}: {committed} commits"));
+    assert!(seeds.count() < 100 || committed > 0);
+}
+
+#[test]
+fn compaction_and_groups_survive_take_overs() {
+    let (seeds, mut totals) = (seeds(20), compaction::Totals::default());
+    seeds
+        .clone()
+        .for_each(|seed| check(seed, violation_of(None, || compaction::run(Mode::Cluster, seed, &mut totals))));
+    say(&format!("cluster compaction, seeds {seeds:?}: {totals:?}"));
+    assert!(seeds.count() < 20 || totals.crashes_in_swaps > 0 && totals.removed_records > 0, "{totals:?}");
+}
+
+#[test]
+fn a_take_over_after_every_entry() {
+    let report = points::run_take_overs(1, 0);
+    say(&format!("{} take-overs: {:?}", report.points, report.changes));
+    assert!(report.points > 0 && report.findings.is_empty(), "{}", report.findings.join("\n\n"));
+}
+
+#[test]
+fn a_deposed_leader_answers_nothing() {
+    answers::run();
+}
+
+#[test]
+fn every_known_bug_of_the_cluster_is_seen() {
+    type Play = fn(u64, Option<Bug>) -> Option<String>;
+    let plays: [(&[(Bug, &str)], Play, u64); 3] = [
+        (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
+        (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
+        (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
+    ];
+    let mut unseen = Vec::new();
+    for (bugs, play, within) in plays {
+        for (bug, name) in bugs {
+            let Some((seed, violation)) = (1..=within).find_map(|seed| Some((seed, play(seed, Some(*bug))?))) else {
+                unseen.push(name);
+                continue;
+            };
+            say(&format!("{name}: seed {seed}: {:.120}", violation.lines().nth(1).unwrap_or_default()));
+            assert_eq!(play(seed, None), None, "the seed fails without {name} too");
+        }
+    }
+    assert!(unseen.is_empty(), "{unseen:?} are put back and not seen");
+}
