@@ -86,6 +86,24 @@ at_rest:
   - dashboard: broker
     panel: Follower lag
     reason: the cluster has one broker
+  - dashboard: broker
+    panel: Compaction delay
+    reason: the load has no compacted topic
+  - dashboard: broker
+    panel: Damaged partitions
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Denied requests
+    reason: the broker has no ACLs
+  - dashboard: broker
+    panel: Scrub
+    reason: no scrub runs in so short a time
+  - dashboard: broker
+    panel: Throttling
+    reason: the broker has no quotas
+  - dashboard: consumers
+    panel: Deliveries to share groups
+    reason: the load has no share group
   - dashboard: consumers
     panel: Fetch sessions evicted
     reason: the cache holds a thousand sessions, and the load opens a few
