@@ -25,6 +25,8 @@ enum ClientState {
 #[derive(Debug)]
 struct Inside {
     phase: Phase,
+    /// The pause between a client's attempts.
+    pause: Duration,
     places: BTreeMap<String, ClientState>,
 }
 
@@ -42,7 +44,7 @@ pub(crate) struct Registration<'a> {
 
 impl Gate {
     pub(crate) fn new() -> Self {
-        let inside = Inside { phase: Phase::Shut, places: BTreeMap::new() };
+        let inside = Inside { phase: Phase::Shut, pause: Duration::ZERO, places: BTreeMap::new() };
         Self { inside: Mutex::new(inside), changed: Condvar::new() }
     }
 
@@ -53,6 +55,12 @@ impl Gate {
 
     pub(crate) fn open(&self) {
         self.enter(Phase::Open);
+    }
+
+    /// Opens it, with a pause after each attempt.
+    pub(crate) fn open_slowly(&self, pause: Duration) {
+        self.inside.lock().pause = pause;
+        self.open();
     }
 
     /// Ends the run and wakes all waiting clients.
@@ -86,6 +94,15 @@ impl Registration<'_> {
     /// Whether the next attempt may begin at once.
     pub(crate) fn is_open(&self) -> bool {
         self.gate.inside.lock().phase == Phase::Open
+    }
+
+    /// Makes the pause after an attempt, unless the gate shuts first.
+    pub(crate) fn pace(&self) {
+        let mut inside = self.gate.inside.lock();
+        let pause = inside.pause;
+        if !pause.is_zero() {
+            self.gate.changed.wait_while_for(&mut inside, |inside| inside.phase == Phase::Open, pause);
+        }
     }
 
     /// Waits until the client may resume. Returns false if the run has ended.

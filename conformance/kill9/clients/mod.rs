@@ -36,9 +36,9 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
-    /// The pause between a writer's attempts.
-    fn pause(self) -> Duration {
-        Duration::from_millis(if self == Self::Cluster { 120 } else { 0 })
+    /// The pause before a raw client repeats a request.
+    fn retry(self) -> Duration {
+        Duration::from_millis(if self == Self::Cluster { 50 } else { 10 })
     }
 
     /// How long a reader waits before it asks again.
@@ -141,6 +141,6 @@ pub(crate) fn work(run: &Run, name: &str, number: u64) {
             }
         }
         client.attempt();
-        std::thread::sleep(run.mode.pause());
+        registration.pace();
     }
 }

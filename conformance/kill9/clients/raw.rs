@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
 
@@ -122,7 +121,7 @@ impl<'a> Reconnecting<'a> {
                 }
             }
             assert!(began.elapsed() < PATIENCE, "{}: no answer to key {} within {PATIENCE:?}", self.name, R::KEY);
-            std::thread::sleep(Duration::from_millis(10));
+            std::thread::sleep(self.run.mode.retry());
         }
     }
 

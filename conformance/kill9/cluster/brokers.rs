@@ -30,10 +30,10 @@ const BULK_BATCHES: u32 = 76;
 const EVICTION_ROUNDS: u32 = 20;
 
 /// Ends the lead of a broker, and commits the open transaction on the next leader. Returns the time without a leader.
-type Fault = fn(&mut Cluster<'_>, &Open, &mut Dice) -> Duration;
+type Fault = fn(&mut Cluster<'_>, usize, &Open, &mut Dice) -> Duration;
 
 pub(super) fn lost_disk(cluster: &mut Cluster<'_>) {
-    rounds(cluster, 1, |cluster, open, dice| {
+    rounds(cluster, 1, |cluster, _, open, dice| {
         cluster.nodes[0].destroy();
         // The second kill meets the start, the claim or the recovery.
         if dice.permille(150) {
@@ -50,8 +50,8 @@ pub(super) fn lost_disk(cluster: &mut Cluster<'_>) {
 }
 
 pub(super) fn take_over(cluster: &mut Cluster<'_>) {
-    rounds(cluster, 2, |cluster, open, _| {
-        let (old, began) = (cluster.leader(), now());
+    rounds(cluster, 2, |cluster, old, open, _| {
+        let began = now();
         cluster.nodes[old].destroy();
         cluster.await_lead_of(1 - old);
         let gap = began.elapsed();
@@ -62,9 +62,7 @@ pub(super) fn take_over(cluster: &mut Cluster<'_>) {
 }
 
 pub(super) fn pause(cluster: &mut Cluster<'_>) {
-    rounds(cluster, 2, |cluster, open, dice| {
-        let old = cluster.leader();
-        let restarts = cluster.nodes[old].logged("starting over");
+    rounds(cluster, 2, |cluster, old, open, dice| {
         let clients = [(); 4].map(|()| Client::connect(cluster.nodes[old].process.address()));
         let began = now();
         cluster.nodes[old].process.signal(Signal::STOP);
@@ -75,7 +73,8 @@ pub(super) fn pause(cluster: &mut Cluster<'_>) {
         cluster.pairs.commit_one();
         std::thread::sleep(dice.ms(0, 200));
         wake(cluster, old, clients, open);
-        wait("the deposed leader's restart", || cluster.nodes[old].logged("starting over") > restarts);
+        // Only a restart makes a follower of a leader.
+        cluster.nodes[old].await_unready(FOLLOWS);
         gap
     });
 }
@@ -110,19 +109,20 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     cluster.checkpoint(0);
     cluster.nodes[0].process.terminate().unwrap();
     cluster.set("CLUSTER__LEASE_MS", "1000");
+    cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "1500");
     cluster.nodes.iter_mut().take(brokers).for_each(|node| node.process.spawn());
     cluster.leader();
     let (mut load, mut dice) = (Load::start(cluster.run), Dice::new(cluster.options.seed, 1 << 42));
     let (first_group, mut gaps, began) = (cluster.journal().0, Vec::new(), now());
     for round in 1..=count {
         cluster.run.history.lock().enter_round(round);
-        cluster.run.gate.open();
         let open = cluster.pairs.begin();
-        std::thread::sleep(dice.ms(200, 700));
-        gaps.push(fault(cluster, &open, &mut dice));
-        load.work();
         let leader = cluster.leader();
+        load.burst(dice.ms(60, 300));
+        gaps.push(fault(cluster, leader, &open, &mut dice));
+        load.work();
         if round % EVICTION_ROUNDS == 2 {
+            let leader = cluster.leader();
             evict(cluster, leader, &bulk);
         }
         load.check();
@@ -148,9 +148,12 @@ fn evict(cluster: &Cluster<'_>, leader: usize, bulk: &Bulk) {
     let node = &cluster.nodes[leader];
     assert!(bulk.bytes() > CACHE_BYTES);
     bulk.check();
-    wait("downloads, and a cache within its limit", || {
-        node.metric("cache_misses_total") > 0.0 && node.metric("cache_bytes") <= f64::from(CACHE_BYTES)
-    });
+    let cached = || -> u64 {
+        let chunks = std::fs::read_dir(node.process.data_dir().join("cache/chunks")).unwrap().flatten();
+        chunks.filter_map(|chunk| chunk.metadata().ok()).map(|chunk| chunk.len()).sum()
+    };
+    wait("a cache within its limit", || cached() <= CACHE_BYTES.into());
+    assert!(node.metric("downloaded_bytes_total") > f64::from(bulk.bytes() - CACHE_BYTES));
 }
 
 /// The leader is paused and never woken, so that no connection is closed.

@@ -4,18 +4,26 @@ use std::time::Duration;
 
 use oncelog_test_support::servers::Postgres;
 
-use super::fixture::{Cluster, JOURNAL};
+use super::fixture::{Cluster, JOURNAL, LEASE};
 use super::load::Load;
 use super::node::FOLLOWS;
-use super::records::{Open, PAIRS, TICKS};
+use super::records::{self, Open, PAIRS, TICKS};
 use super::relay::Link;
 use super::{throughout, wait};
+use crate::child::now;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
-use crate::raw::data::{Appended, fetch_request, produce_request};
+use crate::raw::data::{fetch_request, produce_request};
 
 const CUT_OFF: &str = "cut off from the database";
+
+/// Sends a record, and returns whether the connection is closed without an answer, well before a client's timeout.
+fn is_sent_away(client: &mut Client) -> bool {
+    let began = now();
+    client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes())).is_err()
+        && began.elapsed() < 5 * LEASE
+}
 
 /// The clients at work, a transaction that is open, and a connection to the first broker.
 struct Busy {
@@ -27,18 +35,18 @@ struct Busy {
 impl Busy {
     fn on(cluster: &mut Cluster<'_>) -> Self {
         let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+        load.burst(Duration::from_millis(500));
         Self { load, open, client: Client::connect(cluster.nodes[0].process.address()) }
     }
 
-    /// The first broker must acknowledge nothing, say why it is not ready, and close its connections.
+    /// The first broker must say why it is not ready, and close its connections.
     #[track_caller]
     fn expect_outage(&mut self, cluster: &mut Cluster<'_>, reason: &str) {
-        let answer = self.client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes()));
-        assert!(!answer.is_ok_and(|answer| Appended::of(&answer).code == 0), "a record is acknowledged");
         cluster.nodes[0].await_unready(CUT_OFF);
-        cluster.nodes[0].await_unready(reason);
+        assert!(is_sent_away(&mut self.client), "an old connection is kept");
         let mut client = Client::connect(cluster.nodes[0].process.address());
         assert!(client.try_call(12, &fetch_request(PAIRS, 0, 0, ReadCommitted)).is_err(), "a Fetch is answered");
+        cluster.nodes[0].await_unready(reason);
         wait("a metric that shows it", || cluster.nodes[0].metric("leader") == 0.0);
     }
 
@@ -94,6 +102,17 @@ pub(super) fn cut_off(cluster: &mut Cluster<'_>) {
     relay.set(Link::Open);
     cluster.nodes[0].await_unready(FOLLOWS);
     busy.finish(cluster);
+}
+
+/// A request that waits for the database when the lease ends must not keep its client from the next leader.
+pub(super) fn request_in_flight(cluster: &mut Cluster<'_>) {
+    let relay = cluster.relay_database();
+    cluster.start_both();
+    let mut client = Client::connect(cluster.nodes[0].process.address());
+    relay.set(Link::Silent);
+    assert!(is_sent_away(&mut client), "a connection with a request in flight stays open");
+    cluster.await_lead_of(1);
+    assert_eq!(records::read(cluster.run, (TICKS, 0)), [""; 0]);
 }
 
 /// The primary is paused for longer than the brokers wait for an answer.

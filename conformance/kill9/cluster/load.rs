@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use super::wait;
 use crate::checker::Checker;
@@ -13,6 +14,9 @@ use crate::{PRINTED, readers};
 
 /// One writer of each kind.
 const WRITERS: usize = 6;
+/// The pauses between a writer's attempts. The short one makes it likely that a fault meets requests in flight.
+const CALM: Duration = Duration::from_millis(400);
+const BRISK: Duration = Duration::from_millis(20);
 
 pub(super) struct Load {
     run: &'static Run,
@@ -47,10 +51,17 @@ impl Load {
         self.run.history.lock().count().committed
     }
 
+    /// Lets the clients work quickly for a while. The attempts that run at its end are the last quick ones.
+    pub(super) fn burst(&self, time: Duration) {
+        self.run.gate.open_slowly(BRISK);
+        std::thread::sleep(time);
+        self.run.gate.open_slowly(CALM);
+    }
+
     /// Lets the clients work, and returns when they have committed two more transactions.
     #[track_caller]
     pub(super) fn work(&self) {
-        self.run.gate.open();
+        self.run.gate.open_slowly(CALM);
         let before = self.committed();
         wait("commits of the clients", || self.committed() >= before + 2);
     }

@@ -49,6 +49,7 @@ const FAILURES: &[Scenario] = &[
     ("take-over-without-bucket", bucket::take_over_without),
     ("lost-object", bucket::lost_object),
     ("cut-off", database::cut_off),
+    ("request-in-flight", database::request_in_flight),
     ("read-only-database", database::read_only),
     ("full-database", database::full),
     ("held-table", database::held_table),

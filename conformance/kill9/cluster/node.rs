@@ -29,6 +29,8 @@ impl Node {
         let admin = SocketAddr::from(([127, 0, 0, 1], admin));
         let mut process = Broker::new(program, dir, notes, port, advertised, 1);
         process.set("ONCELOG_ADMIN__BIND", &admin.to_string());
+        process.set("ONCELOG_CONSOLE__BIND", "off");
+        process.set("ONCELOG_TOPICS__COMPACTION_CHECK_INTERVAL_MS", "1000");
         Self { process, admin }
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use oncelog_test_support::servers::Postgres;
+
 use super::database::{fail_over_with_loss, leave_standby_behind};
 use super::fixture::{Cluster, LEASE};
 use super::relay::{Link, Relay};
@@ -44,7 +46,7 @@ pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     let mut database = cluster.own_database();
     let relay = Relay::to(database.standby().port());
     relay.set(Link::Cut);
-    let url = oncelog_test_support::servers::Postgres::url_of(&format!("{},{}", database.primary.host(), relay.host()));
+    let url = Postgres::url_of(&format!("{},{}", database.primary.host(), relay.host()));
     cluster.nodes[0].process.set("ONCELOG_CLUSTER__DATABASE", &url);
     // A checkpoint of the lost groups would keep the new broker from starting.
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "3600000");
