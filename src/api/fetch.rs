@@ -28,7 +28,7 @@ use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
 
 /// A response that is empty only because its records are not downloaded yet waits this long, so that its client does not spin.
-const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: FetchRequest = call.decode()?;

@@ -67,6 +67,11 @@ impl Scrubber {
             Ok(stored) => self.checkpoint = stored.unwrap_or_default(),
             Err(error) => tracing::warn!(%error, "the scrub begins a new pass"),
         }
+        if self.disk.is_replicated() {
+            // The file is lost with the cache. A fixed schedule keeps each take-over from downloading the whole bucket.
+            let now_ms = self.clock.now().wall_ms;
+            self.checkpoint.began_wall_ms = Some(now_ms - now_ms.rem_euclid(self.settings.scrub_interval_ms));
+        }
         self.router.metrics().set_scrub_finished(self.checkpoint.finished_wall_ms);
         let Err(Stopped) = self.run_passes();
     }

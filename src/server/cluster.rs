@@ -27,7 +27,7 @@ use crate::store::cluster::backend::Objects;
 use crate::store::cluster::members::advises_restore;
 use crate::store::cluster::{Connect, Follower, Limits, Setup, Writer};
 use crate::store::disk::Disk;
-use crate::store::names::{CACHE, META};
+use crate::store::names::{CACHE, CHUNKS, META, root_file};
 use crate::store::os_disk::OsDisk;
 
 const DEFAULT_CACHE_BYTES: u64 = 10 << 30;
@@ -100,10 +100,17 @@ impl BackEnds {
     }
 }
 
-/// The cache holds credentials, so only its owner may enter it.
+/// The cache holds credentials, so only its owner may enter it. A folder of another program is left alone.
 fn empty_cache(dir: &Path) -> std::io::Result<PathBuf> {
     let root = dir.join(CACHE);
     if std::fs::exists(&root)? {
+        for entry in std::fs::read_dir(&root)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if name != CHUNKS && root_file(&name).is_none() {
+                let why = format!("{CACHE}/{name} is not a file of oncelog: move it, or choose another data_dir");
+                return Err(std::io::Error::other(why));
+            }
+        }
         std::fs::remove_dir_all(&root)?;
     }
     std::fs::DirBuilder::new().mode(0o700).create(&root).map(|()| root)

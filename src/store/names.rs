@@ -19,6 +19,8 @@ pub const THIS_BOOT: &str = "this-boot";
 pub const RESERVE: &str = "reserve.bin";
 /// A temporary file that tests for free space.
 pub const PROBE: &str = "room.tmp";
+/// The folder of the chunks within [`CACHE`].
+pub const CHUNKS: &str = "chunks";
 /// Holds the position of the scrub.
 pub const SCRUB_FILE: &str = "scrub-checkpoint";
 /// Names the partitions that `oncelog repair` is changing.

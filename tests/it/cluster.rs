@@ -9,6 +9,7 @@ use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest}
 use oncelog::clock::Clock;
 use oncelog::config::Config;
 use oncelog::server::{BackEnds, Dependencies, start};
+use oncelog::store::cluster::backend::{Objects, SharedJournal};
 use oncelog::store::cluster::memory::{MemJournal, MemObjects};
 use oncelog::store::cluster::{Bucket, Claimed, Follower, RestoreRequest, Setup, restore};
 use oncelog_test_support::child::{eventually, free_port, page, series};
@@ -63,7 +64,7 @@ const KAFKA_STORAGE_ERROR: i16 = 56;
 #[derive(Clone, Default)]
 pub(crate) struct MemBackEnds {
     journal: MemJournal,
-    objects: MemObjects,
+    pub(crate) objects: MemObjects,
 }
 
 impl MemBackEnds {
@@ -129,7 +130,7 @@ fn counts(client: &mut Client) -> [usize; 2] {
     [0, 1].map(|part| client.read_all("t", part, ReadCommitted).len())
 }
 
-fn large() -> Batch {
+pub(crate) fn large() -> Batch {
     Batch::plain(1).values(&"x".repeat(500_000), 1)
 }
 
@@ -143,7 +144,7 @@ fn await_checkpoint(broker: &TestBroker) {
     eventually("a checkpoint", || bucket.manifests().unwrap().pop().filter(|at| at.number > position + 1));
 }
 
-fn evict(broker: &TestBroker) {
+pub(crate) fn evict(broker: &TestBroker) {
     await_checkpoint(broker);
     broker.running().broker.leadership().unwrap().writer.mirror().evict_down_to(0);
 }
@@ -229,7 +230,7 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
     assert!(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)).is_err());
     eventually("a scrape", || (metric(&broker, "oncelog_cluster_leader") == 0.0).then_some(()));
     broker.back_ends.journal.set_away(false);
-    eventually("ready", || readiness(&broker).contains("\nready\n").then_some(()));
+    eventually("ready", || page(&broker.admin().to_string(), "/readyz"));
     assert_eq!((broker.connect().end_txn("open", open, true), broker.is_broken()), (0, false));
 }
 
@@ -260,6 +261,27 @@ fn a_full_journal_refuses_records_until_a_checkpoint_has_emptied_it() {
 }
 
 #[test]
+fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
+    const LIMIT: u64 = 4 << 20;
+    let (broker, mut client) =
+        leader(|config| (config.cluster.cache_bytes, config.cluster.journal_bytes) = (Some(LIMIT), Some(LIMIT)));
+    assert_eq!(client.create_topic("many", 20), 0);
+    let (batch, mirror) = (
+        Batch::plain(1).values(&"x".repeat(20_000), 1),
+        Arc::clone(broker.running().broker.leadership().unwrap().writer.mirror()),
+    );
+    let mut write = || (0..20).for_each(|part| assert_eq!(client.produce("many", part, None, &batch).code, 0));
+    for _ in 0..6 {
+        write();
+        await_checkpoint(&broker);
+    }
+    broker.back_ends.objects.set_away(true);
+    write();
+    mirror.evict_down_to(0);
+    assert!(mirror.counts().cache_bytes < LIMIT / 3, "{:?}", mirror.counts());
+}
+
+#[test]
 fn a_lost_object_fails_its_reads_and_skips_nothing() {
     let (broker, mut client) = leader(|_| {});
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);
@@ -269,6 +291,23 @@ fn a_lost_object_fails_its_reads_and_skips_nothing() {
     eventually("a count", || (metric(&broker, "oncelog_cluster_lost_pieces_total") > 0.0).then_some(()));
     assert_eq!(client.produce("t", 1, None, &Batch::plain(1)).code, 0);
     await_checkpoint(&broker);
+}
+
+#[test]
+fn the_scrub_keeps_its_schedule_across_take_overs() {
+    const WEEK_MS: u32 = 7 * 86_400_000;
+    let clock = Clock::manual(2_800 * i64::from(WEEK_MS) + 1);
+    let broker = TestBroker::on(enable, |parts| parts.clock = clock.clone());
+    let finished = || {
+        series(&page(&broker.admin().to_string(), "/metrics")?).get("oncelog_scrub_finished_timestamp_seconds").copied()
+    };
+    // A pass at any of the earlier times would put the next one off.
+    for _ in 0..6 {
+        clock.advance(WEEK_MS / 7);
+        assert_eq!(finished(), Some(0.0));
+    }
+    clock.advance(WEEK_MS / 7);
+    eventually("a pass", || finished().filter(|at| *at == clock.now().wall_ms as f64 / 1000.0));
 }
 
 #[test]
@@ -292,6 +331,59 @@ fn the_bucket_alone_restores_whole_transactions() {
     let mut client = broker.connect();
     assert_eq!(counts(&mut client), [1, 1]);
     assert_eq!((client.end_txn("open", open, false), counts(&mut client)), (0, [1, 1]));
+}
+
+#[test]
+fn a_damaged_manifest_costs_nothing_while_the_journal_reaches_back_to_another() {
+    let (mut broker, mut client) = leader(|_| {});
+    commit(&mut client, "a");
+    await_checkpoint(&broker);
+    broker.crash();
+    broker.back_ends.objects.with(|objects| {
+        let newest = objects.keys().filter(|name| name.contains("/checkpoints/")).last().unwrap().clone();
+        objects.insert(newest, "damaged".into());
+    });
+    let (dir, alone) =
+        (TempDir::new().unwrap(), MemBackEnds { objects: broker.back_ends.objects.fork(), ..MemBackEnds::default() });
+    let run = |force| restore(&alone.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {});
+    assert!(run(false).unwrap_err().to_string().contains("manifest is damaged"));
+    run(true).unwrap();
+    broker.start_again(|_| {});
+    assert_eq!(counts(&mut broker.connect()), [1, 1]);
+}
+
+#[test]
+fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
+    let (mut broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
+    commit(&mut client, "only in the journal");
+    broker.stop();
+    let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());
+    let run = |at| {
+        restore(&back_ends.setup(&dir), RestoreRequest { at_wall_ms: Some(at), ..RestoreRequest::default() }, &|_| {})
+    };
+    assert!(run(0).unwrap_err().to_string().contains("no checkpoint is that old"));
+    assert_eq!(back_ends.journal.clone().identity().unwrap().unwrap().halted, None);
+    let first = Bucket::new(Arc::new(back_ends.objects.clone()), &back_ends.objects.folders().unwrap()[0])
+        .usage()
+        .unwrap()
+        .checkpoints[0];
+    let undo = run(first.wall_ms).unwrap().undo_wall_ms.unwrap();
+    broker.start_again(|_| {});
+    assert!(broker.connect().metadata(None, false).topics.is_empty());
+    broker.stop();
+    run(undo).unwrap();
+    broker.start_again(|_| {});
+    assert_eq!(counts(&mut broker.connect()), [1, 1]);
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the file of another program")]
+fn another_programs_cache_is_left_alone() {
+    let dir = TempDir::new().unwrap();
+    let file = dir.path().join("cache/precious");
+    std::fs::create_dir(file.parent().unwrap()).and_then(|()| std::fs::write(&file, "")).unwrap();
+    let refused = MemBackEnds::default().connect().setup(&config(&dir), dir.path(), &Clock::system()).err().unwrap();
+    assert!(refused.contains("cache/precious is not a file of oncelog") && file.exists(), "{refused}");
 }
 
 #[test]

@@ -14,6 +14,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::broker::TestBroker;
+use crate::cluster;
 use crate::process::child::eventually;
 use crate::process::serve_among;
 use crate::raw::batch::Batch;
@@ -132,6 +133,29 @@ fn records_that_cannot_be_read_are_neither_delivered_nor_skipped() {
         std::fs::copy(&away, &path).unwrap();
         assert_eq!(worker.fetch(1), [(1..=1, 1)]);
     }
+}
+
+#[test]
+fn a_fetch_in_cluster_mode_waits_for_a_download_without_an_error() {
+    let broker = TestBroker::with(cluster::enable);
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let mut client = prepare(client, &[]);
+    assert_eq!(client.produce("t", 0, None, &cluster::large()).code, 0);
+    cluster::evict(&broker);
+    broker.back_ends.objects.set_away(true);
+    let mut worker = Worker::join(client, "a");
+    let sent = worker.send(&[], 10, NO_WAIT);
+    let topics = worker.response(sent).responses;
+    assert!(
+        topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .all(|part| part.error_code == 0 && part.acquired_records.is_empty())
+    );
+    let sent = worker.send(&[], 10, 60_000);
+    broker.back_ends.objects.set_away(false);
+    assert_eq!(worker.receive(sent), [(0..=0, 1)]);
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! Reads the records of a Fetch response.
 
+use std::time::Duration;
+
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use super::FetchLimits;
 use super::open::{FetchTarget, OpenTarget, TargetState};
@@ -71,6 +74,9 @@ pub(super) async fn count(
     total
 }
 
+/// In cluster mode, each partition may wait for a download. After this time, the others are left to the next request.
+const DOWNLOADS_TIME: Duration = Duration::from_secs(1);
+
 /// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up. A partition whose
 /// records must be downloaded first gets none and no error, and the flag tells whether there was one.
 pub(super) async fn read(
@@ -88,9 +94,11 @@ pub(super) async fn read(
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
     let (mut since_yield, mut awaits_download) = (0_usize, false);
+    let deadline = ctx.broker.leadership().map(|_| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
     for (target, state) in targets.iter().zip(states) {
+        let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         let one = match (target, state, &mut reserved) {
-            (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() => {
+            (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() && has_time => {
                 let allowance = remaining.allowance(open.max_bytes);
                 let one = TargetReader { ctx, call, open, reserved }.serve(state, allowance).await;
                 awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 
+use crate::api::fetch::DOWNLOAD_PAUSE;
 use crate::api::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::coordinator::share_groups::Placement;
@@ -48,6 +49,7 @@ pub(super) struct Taker<'a> {
     logs: SortedMap<PartitionId, Log>,
     /// Once this has an entry, the response is sent.
     results: Results,
+    awaits_download: bool,
 }
 
 struct Log {
@@ -75,6 +77,7 @@ impl<'a> Taker<'a> {
             max_wait: Duration::from_millis(u64::try_from(limits.max_wait_ms).unwrap_or(0)),
             logs: SortedMap::new(),
             results: Vec::new(),
+            awaits_download: false,
         }
     }
 
@@ -112,7 +115,7 @@ impl<'a> Taker<'a> {
                 return Ok(());
             }
             // Without positions, the session has passed to another request, or has no partitions.
-            let is_idle = view.positions.is_empty();
+            let (is_idle, awaits_download) = (view.positions.is_empty(), std::mem::take(&mut self.awaits_download));
             let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
             let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
             let grown = watched.map(|(_, log)| log.watch.changed()).collect();
@@ -121,6 +124,7 @@ impl<'a> Taker<'a> {
                 () = timeout.as_mut() => return Ok(()),
                 () = broker.stopping() => return Ok(()),
                 _ = first(grown) => {}
+                () = tokio::time::sleep(DOWNLOAD_PAUSE), if awaits_download => {}
                 changed = broker.share_view_changed(self.ticket.clone(), Arc::new(view)), if !is_idle => changed?,
             }
             // Records that are locked for a client that has left would lose one of their deliveries (V-134).
@@ -155,6 +159,11 @@ impl<'a> Taker<'a> {
     }
 
     fn fail(&mut self, part: PartitionId, refusal: Refusal) {
+        // Java's share consumer throws at this code, and the records are only being downloaded.
+        if refusal == Refusal::RequestTimedOut {
+            self.awaits_download = true;
+            return;
+        }
         self.logs.remove(&part);
         self.results.push((part, Err(refusal)));
     }

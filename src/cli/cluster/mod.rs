@@ -41,7 +41,7 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Restore {
-    /// Go back to the last checkpoint up to TIME, such as 2026-03-01T12:00:00Z, and give up everything after it
+    /// Go back to the last checkpoint up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,
     /// Go on although the newest checkpoint is less than two minutes old, or objects are missing
@@ -91,8 +91,12 @@ impl Restore {
             is_due.then(|| drop(writeln!(io::stderr(), "{text}")));
             shown.set((if is_due { clock.mono_ms() } else { mono_ms }, stage));
         };
-        let request =
-            RestoreRequest { at_wall_ms: self.at, force: self.force, lease_ms: config.cluster.lease_ms.unsigned_abs() };
+        let request = RestoreRequest {
+            at_wall_ms: self.at,
+            force: self.force,
+            lease_ms: config.cluster.lease_ms.unsigned_abs(),
+            checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
+        };
         let restored =
             restore(&back_ends.setup(config, dir, &clock)?, request, &progress).map_err(|error| error.to_string())?;
         let extent = match restored.has_journal {
@@ -103,6 +107,8 @@ impl Restore {
             0 => String::new(),
             count => format!(" The bucket lacks {count} of its objects, whose records cannot be read."),
         };
+        let undo = restored.undo_wall_ms.map(|at| format!(" To undo this, restore with --at {}.", timestamp(at)));
+        let lost = lost + &undo.unwrap_or_default();
         let (id, bytes) = (restored.cluster_id, size::decimal(restored.live_bytes));
         Ok(format!(
             "Restored cluster {id} {extent}: {bytes}.{lost} Start its brokers; those that are waiting go on by themselves.\n"

@@ -13,7 +13,7 @@ use crate::store::cluster::{Checkpoint, Finished};
 /// share of the journal's limit, or after [`MAX_INTERVAL_BYTES`].
 const INTERVAL_DIVISOR: u64 = 6;
 const MAX_INTERVAL_BYTES: u64 = 1 << 30;
-/// The interval while the journal is above half of its limit.
+/// The interval while the journal is above half of its limit, or the cache is full.
 const URGENT_MS: i64 = 5_000;
 /// This many checkpoints without a change have emptied all tables of the journal. The next are taken hourly.
 const IDLE_CHECKPOINTS: u32 = 3;
@@ -111,7 +111,9 @@ impl Checkpointer {
         let (writer, (cut_mono_ms, appended, changes)) = (&self.leadership.writer, self.last_cut);
         let Schedule { interval_ms, journal_bytes, history_ms } = self.schedule;
         let interval_ms = match self.unchanged >= IDLE_CHECKPOINTS && changes == Some(writer.changes()) {
-            _ if writer.journal_bytes() > journal_bytes / 2 => interval_ms.min(URGENT_MS),
+            _ if writer.journal_bytes() > journal_bytes / 2 || writer.mirror().is_cache_full() => {
+                interval_ms.min(URGENT_MS)
+            }
             true => interval_ms.max(IDLE_MS.min(history_ms / 4)),
             false => interval_ms,
         };

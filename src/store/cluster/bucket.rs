@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::backend::{Objects, Position, Unavailable};
-use super::format::{ObjectName, Piece, Retained, numbers};
+use super::format::{ObjectName, Piece, Retained, is_newer_format, numbers};
 use super::manifest::Manifest;
 use super::spans::length;
 use crate::store::StoreError;
@@ -44,6 +44,18 @@ impl Bucket {
 
     fn manifest_name(&self, at: &Position) -> String {
         format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
+    }
+
+    /// Loads the newest of `positions` that is not damaged, or reports the damage of the newest.
+    pub(super) fn newest_whole(&self, positions: &[Position]) -> Result<Option<(Position, Manifest)>, StoreError> {
+        let mut damage = None;
+        for at in positions.iter().rev() {
+            match self.manifest(*at) {
+                Err(error @ StoreError::Damaged(_)) if !is_newer_format(&error) => damage = damage.or(Some(error)),
+                loaded => return loaded.map(|manifest| Some((*at, manifest))),
+            }
+        }
+        damage.map_or(Ok(None), Err)
     }
 
     pub(super) fn put_data(&self, name: &ObjectName, bytes: Bytes) -> Result<(), Unavailable> {

@@ -16,9 +16,8 @@ use parking_lot::Mutex;
 use super::IS_SMALL;
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
+use crate::store::names::CHUNKS;
 
-/// The folder of the chunks within the cache.
-pub(super) const CHUNKS: &str = "chunks";
 /// A chunk of this size takes no further appends.
 pub(super) const CHUNK_BYTES: u64 = if IS_SMALL { 700 } else { 8 << 20 };
 const MAX_OPEN: usize = if IS_SMALL { 8 } else { 512 };
@@ -32,6 +31,10 @@ pub(super) struct Cache {
     /// The number of the newest chunk. It also serves as the time of a chunk's last use.
     newest: AtomicU64,
     bytes: AtomicU64,
+    /// The size of the chunks that were downloaded ahead of a reader, and that nobody has read yet.
+    unread_bytes: AtomicU64,
+    /// See [`chunk_limit`](Self::chunk_limit).
+    pub(super) tail_bytes: AtomicU64,
     /// The chunks that were opened last, oldest first.
     open: Mutex<VecDeque<Weak<Chunk>>>,
     unused: Mutex<Vec<u64>>,
@@ -46,6 +49,8 @@ pub(super) struct Chunk {
     file: Mutex<Option<Arc<dyn File>>>,
     written: Mutex<Written>,
     last_used: AtomicU64,
+    /// Its part of the cache's `unread_bytes`.
+    unread_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -77,13 +82,33 @@ impl Cache {
         let probe = disk.create_dir(Path::new(CHUNKS)).and_then(|()| disk.create(&path_of(0)));
         let probe = probe.and_then(|probe| probe.write_at(&[IoSlice::new(&[0])], 0).map(|()| probe));
         let probe = probe.map_err(|error| StoreError::Broken(format!("the cache in data_dir: {error}")))?;
-        let (newest, bytes, open, unused, failure) = Default::default();
-        Ok(Arc::new(Self { disk, probe, newest, bytes, open, unused, failure }))
+        let (newest, bytes, unread_bytes, open, unused, failure) = Default::default();
+        Ok(Arc::new(Self {
+            disk,
+            probe,
+            newest,
+            bytes,
+            unread_bytes,
+            tail_bytes: CHUNK_BYTES.into(),
+            open,
+            unused,
+            failure,
+        }))
     }
 
     /// The size of the chunks that are in use.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn unread_bytes(&self) -> u64 {
+        self.unread_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The size at which a file's last chunk takes no further appends. A growing chunk cannot be evicted, so the limit is
+    /// lower once the bucket has its beginning. Otherwise the ends of many busy logs would fill the cache.
+    pub(super) fn chunk_limit(&self, is_stored: bool) -> u64 {
+        if is_stored { self.tail_bytes.load(Ordering::Relaxed).min(CHUNK_BYTES) } else { CHUNK_BYTES }
     }
 
     /// Fails once the local disk has failed. Only a restart, which empties the cache, ends that.
@@ -104,7 +129,8 @@ impl Cache {
         let number = self.newest.fetch_add(1, Ordering::Relaxed) + 1;
         let file = Mutex::new(Some(self.disk.create(&path_of(number)).map_err(|error| self.failed(error))?));
         let (cache, last_used) = (Arc::clone(self), AtomicU64::new(number));
-        let chunk = Arc::new(Chunk { cache, number, at, file, written: Mutex::default(), last_used });
+        let chunk =
+            Arc::new(Chunk { cache, number, at, file, written: Mutex::default(), last_used, unread_bytes: 0.into() });
         self.count_as_open(&chunk);
         chunk.append(parts).map(|()| chunk)
     }
@@ -138,7 +164,19 @@ impl Chunk {
         self.last_used.load(Ordering::Relaxed)
     }
 
+    /// Call this before any reader can find the chunk.
+    pub(super) fn count_as_unread(&self) {
+        let bytes = self.end() - self.at;
+        self.cache.unread_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.unread_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    fn count_as_read(&self) {
+        self.cache.unread_bytes.fetch_sub(self.unread_bytes.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+    }
+
     pub(super) fn file_if_open(&self) -> Option<Arc<dyn File>> {
+        self.count_as_read();
         self.last_used.store(self.cache.newest.load(Ordering::Relaxed), Ordering::Relaxed);
         self.file.lock().clone()
     }
@@ -196,6 +234,7 @@ impl Chunk {
 
 impl Drop for Chunk {
     fn drop(&mut self) {
+        self.count_as_read();
         self.cache.bytes.fetch_sub(self.written.get_mut().length as u64, Ordering::Relaxed);
         self.cache.unused.lock().push(self.number);
     }

@@ -68,6 +68,19 @@ enum Origin {
     Piece(Piece),
 }
 
+impl Part {
+    /// Saves a download. The cache has the bytes of the cut only as far as the file is intact.
+    fn held_if_cached(self, state: &State, manifest: &Manifest) -> Self {
+        let node = self.file.and_then(|file| state.directory.node(manifest.files.get(file)?.number));
+        match node.map(|node| node.content.lock()) {
+            Some(content) if self.range.end <= content.intact && content.local.covers(&self.range) => {
+                Self { from: Origin::Held(content.local.part(&self.range)), ..self }
+            }
+            Some(_) | None => self,
+        }
+    }
+}
+
 fn unreadable(error: io::Error) -> StoreError {
     StoreError::from_write("a checkpoint", &error)
 }
@@ -93,7 +106,8 @@ impl Checkpoint {
             read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
             manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
         }
-        parts.extend(repacked(&mut manifest, &parts));
+        let moved = repacked(&mut manifest, &parts);
+        parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
         // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
         let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
         objects.extend(into_objects(parts, |part| length(&part.range)).into_iter().rev());

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::IS_SMALL;
-use super::cache::{CHUNKS, Local, as_usize};
+use super::cache::{Local, as_usize};
 use super::downloads::as_io;
 use super::format::Entry;
 use super::mirror::Mirror;
@@ -20,6 +20,7 @@ use super::writer::{GROUP_BYTES, Writer};
 use crate::engine::sort_by;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX};
+use crate::store::names::CHUNKS;
 
 /// A long write is sent in parts of this size, so that other entries can pass.
 const PART_BYTES: u64 = if IS_SMALL { 300 } else { 256 << 10 };
@@ -257,6 +258,9 @@ impl Handle {
     /// Uploads the next unsent bytes as one object, and returns whether the file still exists.
     fn upload_part(&self) -> io::Result<bool> {
         let _changing = self.node.changing.lock();
+        if self.mirror().state.lock().directory.node(self.node.number).is_none() {
+            return Ok(false);
+        }
         let content = self.node.content.lock();
         let range = content.sent..content.size.min(content.sent + OBJECT_BYTES);
         let (local, mut bytes) = (content.local.part(&range), Vec::with_capacity(as_usize(range.end - range.start)));

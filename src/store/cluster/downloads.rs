@@ -24,6 +24,8 @@ const WAIT: Duration = Duration::from_secs(5);
 const MAX_QUEUED: usize = 64;
 /// A sequential reader has this much after its position downloaded.
 const AHEAD_BYTES: u64 = 2 * CHUNK_BYTES;
+/// All readers together get this share of a full cache for that. Otherwise they would evict each other's unread pieces.
+const AHEAD_DIVISOR: u64 = 4;
 
 type Outcome = Arc<OnceLock<Result<Arc<Chunk>, StoreError>>>;
 
@@ -48,6 +50,8 @@ struct State {
 impl Downloads {
     fn request(&self, state: &mut State, node: &Arc<Node>, piece: Piece, is_awaited: bool) -> Option<Outcome> {
         if let Some(outcome) = state.outcomes.get(&(piece.object, piece.offset)) {
+            let queued = state.queue.iter().position(|(_, queued)| is_awaited && *queued == piece);
+            queued.and_then(|at| state.queue.remove(at)).into_iter().for_each(|first| state.queue.push_front(first));
             return Some(Arc::clone(outcome));
         }
         match (is_awaited, state.queue.len()) {
@@ -107,11 +111,18 @@ impl Mirror {
         let pieces = node.uncached(&(pos..pos.saturating_add(AHEAD_BYTES)));
         if self.setup.has_download_threads && !pieces.is_empty() {
             let mut state = self.downloads.state.lock();
-            let wanted = if state.outage.is_some() { 0 } else { MAX_WAITERS };
-            pieces
-                .into_iter()
-                .take(wanted)
-                .for_each(|piece| drop(self.downloads.request(&mut state, node, piece, false)));
+            let mut ahead_bytes =
+                self.cache.unread_bytes() + state.queue.iter().map(|(_, piece)| u64::from(piece.length)).sum::<u64>();
+            let limit = self.setup.limits.cache_bytes;
+            // What a reader has left unread stays until the cache is full, and must not stop others before that.
+            let allowed = if self.cache.bytes() < limit / 2 { limit / 2 } else { limit / AHEAD_DIVISOR };
+            for piece in pieces.into_iter().take(MAX_WAITERS) {
+                ahead_bytes += u64::from(piece.length);
+                if state.outage.is_some() || ahead_bytes > allowed {
+                    break;
+                }
+                drop(self.downloads.request(&mut state, node, piece, false));
+            }
         }
     }
 
@@ -129,6 +140,7 @@ impl Mirror {
         })?;
         let chunk = self.cache.chunk(piece.at, &[IoSlice::new(&bytes)]);
         let chunk = chunk.map_err(|error| StoreError::from_write("a download", &error))?;
+        chunk.count_as_unread();
         node.install(piece, &chunk);
         Ok(chunk)
     }

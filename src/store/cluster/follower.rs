@@ -60,7 +60,8 @@ impl Follower {
         let mut journal = (setup.connect)();
         let bucket = find_cluster(setup, &mut *journal)?;
         // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
-        let newest = bucket.manifests()?.pop();
+        let positions = bucket.manifests()?;
+        let newest = positions.last().copied();
         let at = newest.unwrap_or_default();
         if !journal.contains(at)? {
             return Err(StoreError::Busy(match newest {
@@ -72,10 +73,18 @@ impl Follower {
                 ),
             }));
         }
-        let manifest = newest.map(|at| bucket.manifest(at)).transpose()?;
+        // If that manifest is damaged, an earlier one serves as well, as long as the journal reaches back to it.
+        let (start, manifest) = bucket.newest_whole(&positions)?.unzip();
+        let start = start.unwrap_or_default();
+        if start != at && !journal.contains(start)? {
+            return Err(StoreError::Busy(format!(
+                "the manifest of checkpoint {} is damaged: put it back, or run `oncelog cluster restore`",
+                at.number
+            )));
+        }
         let is_vacant = manifest.as_ref().and_then(|it| it.checkpoints.last()).is_none_or(|own| own.is_root);
         let mirror = Arc::new(Mirror::load(setup.clone(), bucket, manifest)?);
-        let (chain, knows_bucket) = (Chain::new(journal, at, setup.limits.copies_bytes), newest.is_some());
+        let (chain, knows_bucket) = (Chain::new(journal, start, setup.limits.copies_bytes), newest.is_some());
         Ok(Self { mirror, chain, unapplied: VecDeque::new(), step: Step::Read, is_vacant, knows_bucket })
     }
 

@@ -11,6 +11,7 @@ use crate::store::StoreError;
 
 /// One number for groups, manifests, statements and files. A new kind of any of them needs a new format.
 pub const FORMAT: u8 = 1;
+const UPGRADE: &str = "start a newer release";
 
 /// Identifies a file across renames. It is never used again.
 pub(super) type FileNumber = u64;
@@ -291,5 +292,9 @@ pub(super) fn unseal<T>(
 }
 
 fn newer_format(what: &str, format: u8) -> StoreError {
-    StoreError::Damaged(format!("{what} has format {format} and this release knows {FORMAT}: start a newer release"))
+    StoreError::Damaged(format!("{what} has format {format} and this release knows {FORMAT}: {UPGRADE}"))
+}
+
+pub(super) fn is_newer_format(error: &StoreError) -> bool {
+    matches!(error, StoreError::Damaged(why) if why.ends_with(UPGRADE))
 }

@@ -12,6 +12,11 @@ use crate::store::StoreError;
 
 /// All checkpoints of this last period are retained, and the first of each earlier one within the history.
 const PERIOD_MS: i64 = 600_000;
+/// The time between two checkpoints counts as no more than this, or half of the history. Otherwise a weekend without
+/// brokers, or one jump of the clock, would end the whole history. A running cluster takes a checkpoint at least hourly.
+const LONGEST_STEP_MS: i64 = 7_200_000;
+/// A history with which no checkpoint is dropped.
+pub(super) const KEEP_ALL: i64 = i64::MAX;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Collected {
@@ -21,17 +26,28 @@ pub struct Collected {
 }
 
 /// Thins out a list that ends with the newest checkpoint. The newest two stay, and a root until all before it have left.
+/// The state that a restore has replaced stays for the whole history.
 pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64) {
-    let (Some(newest), mut remaining, mut last_period) = (list.last().copied(), list.len(), None) else { return };
-    list.retain(|checkpoint| {
-        let (age_ms, period) =
-            (newest.wall_ms.saturating_sub(checkpoint.wall_ms), checkpoint.wall_ms.div_euclid(PERIOD_MS));
-        let is_history = age_ms <= history_ms && (age_ms <= PERIOD_MS || last_period != Some(period));
-        let stays = remaining <= 2 || is_history || checkpoint.is_root && last_period.is_some();
-        remaining -= 1;
-        last_period = if stays { Some(period) } else { last_period };
-        stays
-    });
+    if history_ms == KEEP_ALL {
+        return;
+    }
+    let (mut ages_ms, mut age_ms, longest_ms) =
+        (vec![0; list.len()], 0_i64, (history_ms / 2).clamp(1, LONGEST_STEP_MS));
+    for (own_ms, (checkpoint, next)) in ages_ms.iter_mut().zip(list.iter().zip(list.iter().skip(1))).rev() {
+        age_ms = age_ms.saturating_add(next.wall_ms.saturating_sub(checkpoint.wall_ms).clamp(0, longest_ms));
+        *own_ms = age_ms;
+    }
+    let (mut kept, mut last_period) = (Vec::new(), None);
+    for (index, (checkpoint, age_ms)) in list.iter().zip(ages_ms).enumerate() {
+        let (period, is_replaced) =
+            (checkpoint.wall_ms.div_euclid(PERIOD_MS), list.get(index + 1).is_some_and(|next| next.is_root));
+        let is_history = age_ms <= history_ms && (age_ms <= PERIOD_MS || last_period != Some(period) || is_replaced);
+        if index + 2 >= list.len() || is_history || checkpoint.is_root && last_period.is_some() {
+            kept.push(*checkpoint);
+            last_period = Some(period);
+        }
+    }
+    *list = kept;
 }
 
 impl Finished {

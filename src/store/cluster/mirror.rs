@@ -52,7 +52,7 @@ pub(super) struct Counters {
     pub(super) misses: AtomicU64,
     pub(super) lost_pieces: AtomicU64,
     pub(super) resent_groups: AtomicU64,
-    /// The cached bytes that the last eviction could not free.
+    /// The cached bytes after the last eviction, if it could not free enough.
     pub(super) kept_bytes: AtomicU64,
 }
 
@@ -152,6 +152,11 @@ impl Mirror {
     /// Returns all rows as they are now.
     pub fn rows(&self) -> Result<LoadedRows, StoreError> {
         self.with_replica(Replica::load)
+    }
+
+    /// Whether the cache is full of bytes that the bucket lacks.
+    pub fn is_cache_full(&self) -> bool {
+        self.counters.kept_bytes.load(Ordering::Relaxed) > 0
     }
 
     pub fn cluster_id(&self) -> &str {

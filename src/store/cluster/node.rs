@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::IS_SMALL;
-use super::cache::{CHUNK_BYTES, Cache, Chunk, Local, as_usize};
+use super::cache::{Cache, Chunk, Local, as_usize};
 use super::format::{FileNumber, Piece};
 use super::spans::{Span, Spans};
 
@@ -60,6 +60,11 @@ impl Node {
         let _changing = self.changing.lock();
         let content = self.content.lock();
         let (size, last) = (content.size, content.local.all().last().filter(|last| last.range.end == pos).cloned());
+        let is_stored = |chunk: &Chunk| content.pieces.find(chunk.at).is_some();
+        let takes_more = match last.as_ref().map(|last| &last.value) {
+            Some(Local::Chunk(chunk)) => chunk.end() == pos && pos - chunk.at < cache.chunk_limit(is_stored(chunk)),
+            Some(Local::Memory(_)) | None => false,
+        };
         drop(content);
         if pos != size {
             return Err(io::Error::other(format!("a write at byte {pos} of a replicated file with {size} bytes")));
@@ -67,7 +72,7 @@ impl Node {
         let end = pos + parts.iter().map(|part| part.len() as u64).sum::<u64>();
         let (start, local) = match last {
             _ if end == pos => return Ok(()),
-            Some(Span { value: Local::Chunk(chunk), .. }) if chunk.end() == pos && pos - chunk.at < CHUNK_BYTES => {
+            Some(Span { value: Local::Chunk(chunk), .. }) if takes_more => {
                 chunk.append(parts)?;
                 (pos, Local::Chunk(chunk))
             }

@@ -14,8 +14,9 @@ use crate::engine::{SortedMap, SortedSet, sort_by_key};
 pub(super) const OBJECT_BYTES: u64 = if IS_SMALL { 700 } else { 8 << 20 };
 /// One checkpoint uploads at most this much again to free objects that are partly unused.
 const REPACK_BYTES: u64 = 32 * OBJECT_BYTES;
-/// That is done while the unused bytes exceed the used ones divided by this.
+/// That is done while the unused bytes exceed the used ones divided by this, and are worth the requests.
 const WASTE_DIVISOR: u64 = 8;
+const TOLERATED_BYTES: u64 = if IS_SMALL { 0 } else { OBJECT_BYTES };
 
 /// Returns the ranges of a file to upload: the sent bytes that no piece covers.
 ///
@@ -47,7 +48,7 @@ pub(super) fn sparse_objects(files: &[ListedFile]) -> SortedSet<ObjectName> {
     }
     let mut objects: Vec<(ObjectName, (u64, u64))> = objects.into_iter().collect();
     sort_by_key(&mut objects, |(_, (used, size))| (used << 16) / size.max(&1));
-    let allowed = objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR;
+    let allowed = TOLERATED_BYTES.max(objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR);
     let (mut waste, mut moved) = (objects.iter().map(|(_, (used, size))| size.saturating_sub(*used)).sum::<u64>(), 0);
     let is_due = |(_, (used, size)): &(ObjectName, (u64, u64))| {
         let is_due = waste > allowed && moved < REPACK_BYTES;

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
-use super::Setup;
 use super::backend::{Position, SharedJournal};
-use super::bucket::Bucket;
+use super::bucket::{Bucket, BucketUsage};
 use super::checkpoint::Checkpoint;
 use super::follower::{Claimed, Follower, first_row};
 use super::format::{ObjectName, Retained};
+use super::garbage::KEEP_ALL;
+use super::manifest::Manifest;
+use super::{Limits, Setup};
 use crate::store::StoreError;
 
 /// No old process can be this many groups ahead of what the database and the bucket show.
@@ -26,6 +28,7 @@ pub struct RestoreRequest {
     pub force: bool,
     /// How long the journal must stand still.
     pub lease_ms: u64,
+    pub checkpoint_interval_ms: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +38,8 @@ pub struct Restored {
     pub wall_ms: i64,
     /// Whether it includes all groups that the database still had.
     pub has_journal: bool,
+    /// The time of the newest checkpoint, if an earlier one was chosen.
+    pub undo_wall_ms: Option<i64>,
     pub live_bytes: u64,
     pub missing_objects: usize,
 }
@@ -43,30 +48,66 @@ fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
     Err(StoreError::Busy(why.into()))
 }
 
-/// Reports each stage to `progress`. A restore that was interrupted can be repeated.
+/// Reports each stage to `progress`. A refusal changes nothing, and a restore that was interrupted can be repeated.
 pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<Restored, StoreError> {
     let mut journal = (setup.connect)();
     let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
-    let newest_position = || bucket.manifests()?.pop().map_or_else(|| refused("the bucket has no checkpoint"), Ok);
-    let is_continued = last.is_some() && journal.contains(newest_position()?)?;
-    let has_journal = is_continued && request.at_wall_ms.is_none();
-    if has_journal {
+    progress("checking that the bucket has all objects");
+    let mut choice = choose(&bucket, request)?;
+    let is_continued = last.is_some() && journal.contains(choice.newest.at)? && journal.contains(choice.highest)?;
+    if !is_continued && !request.force {
+        check_last_resort(&choice, request, setup.timing.now().wall_ms)?;
+    }
+    if last.is_some() {
+        // Otherwise a follower could take over and acknowledge records that the new journal will lack.
+        journal.halt("a restore has begun and not finished")?;
+    }
+    // Also when an earlier time is chosen, so that the choice can be undone.
+    if is_continued {
         checkpoint_journal(setup, progress)?;
+        choice = choose(&bucket, request)?;
     }
-    let (newest_at, now_ms) = (newest_position()?, setup.timing.now().wall_ms);
-    let mut checkpoints = bucket.manifest(newest_at)?.checkpoints;
-    if !is_continued && !request.force && checkpoints.last().is_some_and(|last| now_ms - last.wall_ms < QUIET_MS) {
-        return refused(
-            "the newest checkpoint is less than two minutes old, so the cluster may be running on another database: stop \
-             its brokers, then wait or add --force",
-        );
-    }
+    let Choice { mut checkpoints, highest, newest, chosen, mut manifest, usage } = choice;
+    let highest = bucket.data()?.last().map_or(0, |(name, _)| name.claim).max(highest.number).max(last.unwrap_or(0));
+    let at = Position { number: highest.saturating_add(LEAP), writer: setup.writer, lap: 0 };
+    let (wall_ms, floor) =
+        (setup.timing.now().wall_ms.max(newest.wall_ms + 1), ObjectName { claim: at.number, ..ObjectName::default() });
+    checkpoints.push(Retained { at, wall_ms, floor, is_root: true });
+    manifest.checkpoints = checkpoints;
+    progress("writing the new journal");
+    bucket.put_manifest(at, &manifest)?;
+    journal.recreate(bucket.id(), &first_row(at, wall_ms))?;
+    Ok(Restored {
+        cluster_id: bucket.id().to_owned(),
+        wall_ms: chosen.wall_ms,
+        has_journal: is_continued && chosen == newest,
+        undo_wall_ms: (chosen != newest).then_some(newest.wall_ms),
+        live_bytes: usage.live_bytes,
+        missing_objects: usage.missing,
+    })
+}
+
+struct Choice {
+    checkpoints: Vec<Retained>,
+    /// The position of the newest manifest, and the newest checkpoint whose manifest is not damaged.
+    highest: Position,
+    newest: Retained,
+    chosen: Retained,
+    manifest: Manifest,
+    usage: BucketUsage,
+}
+
+fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError> {
+    let positions = bucket.manifests()?;
+    let checkpoints = bucket.newest_whole(&positions)?.map(|(_, manifest)| manifest.checkpoints).unwrap_or_default();
+    let Some((&highest, &newest)) = positions.last().zip(checkpoints.last()) else {
+        return refused("the bucket has no checkpoint");
+    };
     let is_chosen = |checkpoint: &&Retained| request.at_wall_ms.is_none_or(|at| checkpoint.wall_ms <= at);
     let Some(chosen) = checkpoints.iter().rfind(is_chosen).copied() else {
         return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
     };
-    progress("checking that the bucket has all objects");
-    let mut manifest = bucket.manifest(chosen.at)?;
+    let manifest = bucket.manifest(chosen.at)?;
     let usage = bucket.usage_of(&manifest)?;
     if usage.missing > 0 && !request.force {
         return refused(format!(
@@ -74,20 +115,23 @@ pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) 
             usage.missing
         ));
     }
-    let highest = bucket.data()?.last().map_or(0, |(name, _)| name.claim).max(newest_at.number).max(last.unwrap_or(0));
-    let at = Position { number: highest.saturating_add(LEAP), writer: setup.writer, lap: 0 };
-    checkpoints.push(Retained {
-        at,
-        wall_ms: now_ms,
-        floor: ObjectName { claim: at.number, ..ObjectName::default() },
-        is_root: true,
-    });
-    manifest.checkpoints = checkpoints;
-    progress("writing the new journal");
-    bucket.put_manifest(at, &manifest)?;
-    journal.recreate(bucket.id(), &first_row(at, now_ms))?;
-    let (cluster_id, wall_ms) = (bucket.id().to_owned(), chosen.wall_ms);
-    Ok(Restored { cluster_id, wall_ms, has_journal, live_bytes: usage.live_bytes, missing_objects: usage.missing })
+    Ok(Choice { checkpoints, highest, newest, chosen, manifest, usage })
+}
+
+/// Without the journal, all that is newer than the checkpoint is given up.
+fn check_last_resort(choice: &Choice, request: RestoreRequest, now_ms: i64) -> Result<(), StoreError> {
+    if choice.highest != choice.newest.at {
+        return refused(
+            "the newest checkpoint's manifest is damaged: put it back, or add --force to use an earlier one",
+        );
+    }
+    if now_ms - choice.newest.wall_ms < QUIET_MS.max(2 * request.checkpoint_interval_ms) {
+        return refused(
+            "the newest checkpoint is less than two minutes old, or two checkpoint intervals, so the cluster may be running \
+             on another database: stop its brokers, then wait or add --force",
+        );
+    }
+    Ok(())
 }
 
 /// Returns the cluster in the bucket, and the number of the database's last group if it has one.
@@ -121,14 +165,14 @@ fn find_idle_cluster(
     if journal.bounds()?.last != last {
         return refused("a broker is leading this cluster: stop all brokers first");
     }
-    // Otherwise a follower could take over and acknowledge records that the new journal will lack.
-    journal.halt("a restore has begun and not finished")?;
     Ok((bucket, Some(last.number)))
 }
 
 /// Leads for one checkpoint, which moves the groups after the newest one to the bucket.
 fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(&str)) -> Result<(), StoreError> {
-    let mut follower = Box::new(Follower::start(setup)?);
+    // The command's settings may differ from the brokers', so it drops no checkpoint.
+    let setup = Setup { limits: Limits { history_ms: KEEP_ALL, ..setup.limits }, ..setup.clone() };
+    let mut follower = Box::new(Follower::start(&setup)?);
     while follower.poll()?.groups > 0 {
         progress(&format!("reading the journal: group {}", follower.position().number));
     }

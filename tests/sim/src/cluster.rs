@@ -17,7 +17,9 @@ use crate::runtime::harness::{Db, Harness};
 use crate::store::StoreError;
 use crate::store::cluster::backend::SharedJournal;
 use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
-use crate::store::cluster::{Bucket, Checkpoint, Claimed, Finished, Follower, Limits, RestoreRequest, Writer, restore};
+use crate::store::cluster::{
+    Bucket, Checkpoint, Claimed, Finished, Follower, Limits, RestoreRequest, Restored, Writer, restore,
+};
 use crate::store::mem_disk::MemDisk;
 pub use process::KILLED;
 use process::{Process, SimTiming};
@@ -327,21 +329,19 @@ impl Cluster {
         (Arc::clone(&leader.writer), leader.process.cache.clone())
     }
 
-    /// Runs the operator's command, and returns whether there was a checkpoint to restore.
-    pub fn restore(&mut self, at_wall_ms: Option<i64>) -> bool {
+    /// Runs the operator's command, unless there is no checkpoint to restore.
+    pub fn restore(&mut self, at_wall_ms: Option<i64>) -> Option<Restored> {
         self.journal.clear_faults();
         self.objects.clear_faults();
-        if Bucket::new(Arc::new(self.objects.clone()), ID).manifests().unwrap().is_empty() {
-            return false;
-        }
-        let restored =
-            restore(&self.process().setup(), RestoreRequest { at_wall_ms, force: true, lease_ms: 0 }, &|_| {});
-        assert_eq!(
-            restored.unwrap_or_else(|error| panic!("a restore fails: {error}")).missing_objects,
-            0,
-            "objects are lost"
+        Bucket::new(Arc::new(self.objects.clone()), ID).manifests().unwrap().pop()?;
+        let restored = restore(
+            &self.process().setup(),
+            RestoreRequest { at_wall_ms, force: true, ..RestoreRequest::default() },
+            &|_| {},
         );
-        true
+        let restored = restored.unwrap_or_else(|error| panic!("a restore fails: {error}"));
+        assert_eq!(restored.missing_objects, 0, "objects are lost");
+        Some(restored)
     }
 
     fn claim(&mut self) -> Leader {

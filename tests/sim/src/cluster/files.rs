@@ -124,11 +124,19 @@ impl Model {
             return 0;
         }
         for wall_ms in [self.retained[0], self.dice.pick(&self.retained)] {
-            let mut alone = self.cluster.fork_bucket();
-            assert!(alone.restore(Some(wall_ms)));
-            assert_eq!(Some(&state_of(&alone.take_over().0)), self.cuts.get(&wall_ms), "the checkpoint of {wall_ms}");
+            assert_eq!(Some(&self.state_at(wall_ms)), self.cuts.get(&wall_ms), "the checkpoint of {wall_ms}");
         }
         2
+    }
+
+    fn state_at(&self, wall_ms: i64) -> State {
+        let mut alone = self.cluster.fork_bucket();
+        alone.restore(Some(wall_ms)).unwrap();
+        state_of(&alone.take_over().0)
+    }
+
+    fn is_sent(&self, found: &State) -> bool {
+        self.sent.contains(found) || self.sent.windows(2).any(|pair| is_between(&pair[0], found, &pair[1]))
     }
 
     fn take_over(&mut self, restores: u64) {
@@ -137,18 +145,19 @@ impl Model {
         if self.dice.once_in(restores)
             && let Some(wall_ms) = self.restorable()
         {
-            assert!(self.cluster.restore(Some(wall_ms)));
+            let undo_wall_ms = self.cluster.restore(Some(wall_ms)).unwrap().undo_wall_ms.unwrap();
+            let replaced = self.state_at(undo_wall_ms);
+            assert!(self.is_sent(&replaced), "a restore cannot be undone: {replaced:?}");
             self.sent = vec![self.cuts[&wall_ms].clone()];
-            self.cuts.insert(self.now.wall_ms, self.state().clone());
+            self.now.wall_ms += 1;
+            self.cuts.extend([(undo_wall_ms, replaced), (self.now.wall_ms, self.state().clone())]);
             self.tick();
         }
         (self.writer, _) = self.cluster.take_over();
         self.cluster.objects.clear_faults();
         let found = state_of(&self.writer);
-        let is_sent =
-            self.sent.contains(&found) || self.sent.windows(2).any(|pair| is_between(&pair[0], &found, &pair[1]));
         assert!(
-            is_sent,
+            self.is_sent(&found),
             "the new leader has a state that was never sent, or is older than the last confirm: {found:?}"
         );
         self.written = found.files.iter().map(|(path, bytes)| (path.clone(), (bytes.to_vec(), None))).collect();
