@@ -14,7 +14,7 @@ use crate::noise::Noise;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::produce_request;
-use crate::restart::{Broker, TOPIC};
+use crate::restart::{Broker, TOPIC, settle};
 
 /// How long the load runs unmeasured after every partition has been written to.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -72,9 +72,13 @@ struct Run<'a> {
 /// Starts a broker, warms it up, and measures it for this long.
 pub(crate) fn measure(program: &Path, load: Load, time: Duration) -> Measured {
     let broker = Broker::with(program, &[&format!("durability={}", load.durability)]);
-    let server = &broker.server;
+    measure_on(&broker.server, load, time)
+}
+
+/// Like [`measure`], on a broker that has no topics yet.
+pub(crate) fn measure_on(server: &Server, load: Load, time: Duration) -> Measured {
     assert_eq!(server.connect().create_topic(TOPIC, load.partitions), 0, "CreateTopics");
-    broker.settle();
+    settle(server);
     let warm = Barrier::new(usize::try_from(load.producers).unwrap() + usize::from(load.bulk.is_some()) + 1);
     let run = &Run { server, load, warm, over: AtomicBool::new(false) };
     std::thread::scope(|scope| {

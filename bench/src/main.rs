@@ -16,9 +16,11 @@
 //!        bench compaction [--gigabytes N] [--seconds S] [PROGRAM]   compacts a topic with 1 % live keys beside transactions
 //!        bench growth [--only topics,keys,…] [PROGRAM]   CPU and memory at a usual size and at ten times that
 //!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
+//!        bench cluster [--only speed,volume,garbage,journal] [--gigabytes N] [--minutes N] [--rounds N] [PROGRAM]
+//!                                        cluster mode beside a single node, with much data, and over time
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
-//! The counts and the budget need Valgrind.
+//! The counts and the budget need Valgrind, and `cluster` needs what `conformance/back-ends/install` installs.
 //!
 //! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
 //! `cargo build --release` has built. Directories are created in `TMPDIR`, which should be on a real disk.
@@ -27,6 +29,7 @@
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
 
 mod abuse;
+mod cluster;
 mod compaction;
 mod console;
 mod costs;
@@ -63,13 +66,14 @@ fn main() {
         partitions: number(&mut words, "--partitions", partitions),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
-    let (rounds, seconds) = if matches!(mode, Some(Mode::Costs)) { (2, 2.0) } else { (20, 75.0) };
+    let (rounds, seconds) = if matches!(mode, Some(Mode::Costs | Mode::Cluster)) { (2, 2.0) } else { (20, 75.0) };
     let seconds = if matches!(mode, Some(Mode::Compaction)) { 60.0 } else { seconds };
     let rounds = number(&mut words, "--rounds", rounds);
     let only = option::<String>(&mut words, "--only");
     let ids = number(&mut words, "--ids", 100_000);
     let time = Duration::from_secs_f64(number(&mut words, "--seconds", seconds));
     let connections = number(&mut words, "--connections", connections);
+    let minutes = number(&mut words, "--minutes", 30);
     let groups = number(&mut words, "--groups", 1_000);
     let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
@@ -83,6 +87,12 @@ fn main() {
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
         Some(Mode::Costs) => return costs::run(&costs::Plan { program: &program, rounds, time }, only.as_deref()),
+        Some(Mode::Cluster) => {
+            return cluster::run(
+                &cluster::Plan { program: &program, rounds, time, gigabytes, minutes },
+                only.as_deref(),
+            );
+        }
         Some(Mode::Budget) => return counts::check(&program),
         Some(Mode::Recovery) => return recovery::run(&program, fill),
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
@@ -108,6 +118,7 @@ fn main() {
 enum Mode {
     Costs,
     Budget,
+    Cluster,
     Recovery,
     RecoveryIds,
     Console,
@@ -123,6 +134,7 @@ impl Mode {
     fn of(word: &str) -> Option<Self> {
         match word {
             "costs" => Some(Self::Costs),
+            "cluster" => Some(Self::Cluster),
             "budget" => Some(Self::Budget),
             "recovery" => Some(Self::Recovery),
             "recovery-ids" => Some(Self::RecoveryIds),

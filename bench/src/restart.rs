@@ -32,6 +32,11 @@ pub(crate) struct Broker {
 /// The process to kill and the directory to remove after a panic.
 static OURS: Mutex<Option<(u32, std::path::PathBuf)>> = Mutex::new(None);
 
+/// Flushes the file system, so that a measurement does not pay for what was written or deleted before it.
+pub(crate) fn settle(server: &Server) {
+    rustix::fs::syncfs(std::fs::File::open(server.dir()).unwrap()).unwrap();
+}
+
 impl Broker {
     pub(crate) fn of(program: &std::path::Path) -> Self {
         let broker = Self::with(program, &[]);
@@ -66,9 +71,8 @@ impl Broker {
         }));
     }
 
-    /// Flushes the file system, so that a measurement does not pay for what was written or deleted before it.
     pub(crate) fn settle(&self) {
-        rustix::fs::syncfs(std::fs::File::open(self.server.dir()).unwrap()).unwrap();
+        settle(&self.server);
     }
 
     /// Restarts the exited broker and waits until its port is open. Returns the time of the spawn.

@@ -94,6 +94,8 @@ fn serve(mut flags: &[&str]) -> ExitCode {
             [SignalKind::interrupt(), SignalKind::terminate()].map(|it| signal(it).unwrap());
         let servers = Servers::start(standby);
         servers.environment().iter().for_each(|(name, value)| println!("export {name}='{value}'"));
+        let primary = &servers.database.primary;
+        println!("export PGHOST='{}' PGPORT={} PGUSER=postgres", primary.socket_folder().display(), primary.port());
         println!("# The servers stop after {minutes} minutes, or with: kill {}", std::process::id());
         tokio::select! {
             _ = interrupt.recv() => {}
