@@ -122,8 +122,7 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
         gaps.push(fault(cluster, leader, &open, &mut dice));
         load.work();
         if round % EVICTION_ROUNDS == 2 {
-            let leader = cluster.leader();
-            evict(cluster, leader, &bulk);
+            evict(cluster, &bulk);
         }
         load.check();
         if round % 10 == 0 {
@@ -143,17 +142,17 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     cluster.say(&format!("rounds {count} {}; without a leader {median:.1} s, at most {longest:.1} s", load.finish()));
 }
 
-/// Reads more than the cache holds while the clients work.
-fn evict(cluster: &Cluster<'_>, leader: usize, bulk: &Bulk) {
-    let node = &cluster.nodes[leader];
-    assert!(bulk.bytes() > CACHE_BYTES);
-    bulk.check();
-    let cached = || -> u64 {
-        let chunks = std::fs::read_dir(node.process.data_dir().join("cache/chunks")).unwrap().flatten();
-        chunks.filter_map(|chunk| chunk.metadata().ok()).map(|chunk| chunk.len()).sum()
-    };
-    wait("a cache within its limit", || cached() <= CACHE_BYTES.into());
-    assert!(node.metric("downloaded_bytes_total") > f64::from(bulk.bytes() - CACHE_BYTES));
+/// Reads more than the cache holds while the clients work. On a busy machine the leader may change meanwhile.
+fn evict(cluster: &mut Cluster<'_>, bulk: &Bulk) {
+    let excess = f64::from(bulk.bytes().checked_sub(CACHE_BYTES).unwrap());
+    wait("downloads, and a cache within its limit", || {
+        let leader = cluster.leader();
+        let node = &cluster.nodes[leader];
+        bulk.check();
+        let Ok(chunks) = std::fs::read_dir(node.process.data_dir().join("cache/chunks")) else { return false };
+        let cached: u64 = chunks.flatten().filter_map(|chunk| chunk.metadata().ok()).map(|chunk| chunk.len()).sum();
+        cached <= CACHE_BYTES.into() && node.metric("downloaded_bytes_total") > excess
+    });
 }
 
 /// The leader is paused and never woken, so that no connection is closed.

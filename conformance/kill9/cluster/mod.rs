@@ -29,6 +29,8 @@ use fixture::Cluster;
 /// The time for anything that a scenario waits for. The machine may be busy with other suites.
 const PATIENCE: Duration = Duration::from_secs(45);
 const GLANCE: Duration = Duration::from_millis(40);
+/// More would use up the ports that one process may take.
+const MOST_JOBS: usize = 12;
 
 type Scenario = (&'static str, fn(&mut Cluster<'_>));
 
@@ -99,7 +101,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("short") => options.is_short = true,
             Long("rounds") => options.rounds = Some(words.value()?.parse()?),
             Long("seed") => options.seed = words.value()?.parse()?,
-            Long("jobs") => options.jobs = words.value()?.parse::<std::num::NonZeroUsize>()?.get(),
+            Long("jobs") => options.jobs = words.value()?.parse::<std::num::NonZeroUsize>()?.get().min(MOST_JOBS),
             Value(name) if known.iter().any(|known| name == *known) => options.names.push(name.string()?),
             Value(name) => return Err(format!("{name:?} is none of: {}", known.join(" ")).into()),
             Short(_) | Long(_) => return Err(word.unexpected()),
