@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::IS_SMALL;
+use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::downloads::as_io;
 use super::format::Entry;
@@ -225,6 +226,11 @@ impl Handle {
         &self.writer.mirror
     }
 
+    /// A failure of the cache is no damage of a log. The process restarts soon, and the read can then be repeated.
+    fn as_read_error(&self, error: io::Error) -> io::Error {
+        if self.mirror().cache.check().is_err() { io::Error::other(Unavailable(error.to_string())) } else { error }
+    }
+
     fn queued_bytes(&self) -> usize {
         self.mirror().state.lock().queue.bytes
     }
@@ -287,7 +293,7 @@ impl File for Handle {
         if buf.len() >= SEQUENTIAL_BYTES {
             self.mirror().read_ahead(&self.node, pos);
         }
-        self.mirror().read(&self.node, buf, pos)
+        self.mirror().read(&self.node, buf, pos).map_err(|error| self.as_read_error(error))
     }
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
@@ -309,7 +315,7 @@ impl File for Handle {
                     chunk.file_if_open().map_or(Ok(None), |file| file.read_at_nowait(part, at - chunk.at))
                 }
             };
-            let read = read.map_err(|error| self.mirror().cache.failed(error))?.unwrap_or(0);
+            let read = read.map_err(|error| self.as_read_error(self.mirror().cache.failed(error)))?.unwrap_or(0);
             filled += read;
             if read < part.len() {
                 return Ok((filled > 0).then_some(filled));

@@ -195,11 +195,7 @@ impl Cluster {
             }
             2 => self.step_follower().map(|()| Did::Other),
             3 => self.step_zombie().map(|()| Did::Other),
-            4 if self.dice.once_in(rates.lossy_fail_overs) => {
-                let led = self.leader().writer.position() - self.leader().claimed_at;
-                self.journal.fail_over(self.dice.ms(4).min(led));
-                self.leader().writer.confirm().map(|()| Did::Other)
-            }
+            4 if self.dice.once_in(rates.lossy_fail_overs) => self.lose_groups().map(|()| Did::Other),
             4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
             _ => {
                 let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
@@ -215,6 +211,15 @@ impl Cluster {
             Err(StoreError::Damaged(why)) => panic!("the leader finds damage: {why}"),
             did => did,
         }
+    }
+
+    /// The leader must live until it has confirmed them again, because nobody else need have them.
+    fn lose_groups(&mut self) -> Result<(), StoreError> {
+        self.leader().writer.check()?;
+        self.leader().process.die_after(None);
+        let led = self.leader().writer.position() - self.leader().claimed_at;
+        self.journal.fail_over(self.dice.ms(4).min(led));
+        self.leader().writer.confirm()
     }
 
     fn inject_faults(&mut self) {

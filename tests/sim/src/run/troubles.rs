@@ -78,8 +78,10 @@ impl Run {
     pub(super) fn restart_if_failed(&mut self) {
         let Some(why) = self.harness.broken.clone() else { return };
         let power = self.harness.disk.power().is_off();
+        let is_cache_full =
+            why.contains("the cache") && ["no storage space", "is full"].iter().any(|it| why.contains(it));
         assert!(
-            power || self.is_struck() || is_journal_full(&why) || why.contains(KILLED),
+            power || self.is_struck() || is_journal_full(&why) || is_cache_full || why.contains(KILLED),
             "P8: the process ends: {why}"
         );
         self.end();
