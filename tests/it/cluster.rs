@@ -9,7 +9,7 @@ use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest}
 use oncelog::clock::Clock;
 use oncelog::config::Config;
 use oncelog::server::{BackEnds, Dependencies, start};
-use oncelog::store::cluster::backend::{Objects, SharedJournal};
+use oncelog::store::cluster::backend::Objects;
 use oncelog::store::cluster::memory::{MemJournal, MemObjects};
 use oncelog::store::cluster::{Bucket, Claimed, Follower, RestoreRequest, Setup, restore};
 use oncelog_test_support::child::{eventually, free_port, page, series};
@@ -362,7 +362,7 @@ fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
         restore(&back_ends.setup(&dir), RestoreRequest { at_wall_ms: Some(at), ..RestoreRequest::default() }, &|_| {})
     };
     assert!(run(0).unwrap_err().to_string().contains("no checkpoint is that old"));
-    assert_eq!(back_ends.journal.clone().identity().unwrap().unwrap().halted, None);
+    assert_eq!(back_ends.journal.halted(), None);
     let first = Bucket::new(Arc::new(back_ends.objects.clone()), &back_ends.objects.folders().unwrap()[0])
         .usage()
         .unwrap()

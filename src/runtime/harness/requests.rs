@@ -309,6 +309,11 @@ impl Harness {
         self.read_span(part, view.log_start, limit)
     }
 
+    /// Runs a test's own read. In cluster mode that can write to the cache.
+    pub(crate) fn without_faults<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.disk.power().suspended(|| self.disk.faults().suspended(read))
+    }
+
     /// Reads every batch from the one that holds `from` on, up to `limit`.
     pub(crate) fn read_span(&self, part: PartitionId, mut from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
@@ -322,7 +327,7 @@ impl Harness {
                 memory_bytes: usize::MAX,
                 mode: ReadMode::Block,
             };
-            match self.disk.faults().suspended(|| reader.read(&request)).expect("readable") {
+            match self.without_faults(|| reader.read(&request)).expect("readable") {
                 ReadOutcome::Bytes { bytes, next_offset } => {
                     assert!(
                         next_offset > from,
@@ -351,7 +356,7 @@ impl Harness {
     /// As [`read_committed`](Self::read_committed), for one fetch of `from..limit`.
     pub(crate) fn committed_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
-        let aborted = self.disk.faults().suspended(|| reader.aborted(from, limit, ReadMode::Block));
+        let aborted = self.without_faults(|| reader.aborted(from, limit, ReadMode::Block));
         let aborted = aborted.unwrap().expect("in memory");
         committed_of(self.read_span(part, from, limit), aborted)
     }

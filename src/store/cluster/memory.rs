@@ -157,18 +157,15 @@ impl MemJournal {
         database.faults.push_front(JournalFault::Refused);
     }
 
-    /// Returns an independent database with the same contents and no faults.
-    #[must_use]
-    pub fn fork(&self) -> Self {
-        let database = Database { faults: VecDeque::new(), late: Vec::new(), ..self.database.lock().clone() };
-        Self { database: Arc::new(Mutex::new(database)), is_unaffected: false }
+    /// Returns the positions of all groups in order. A fork of the chain shows as a number that occurs twice.
+    pub fn positions(&self) -> Vec<Position> {
+        let mut positions: Vec<Position> = self.database.lock().rows().map(|row| row.at).collect();
+        positions.sort_unstable();
+        positions
     }
 
-    /// Returns all groups in order. A fork of the chain shows as a number that occurs twice.
-    pub fn rows(&self) -> Vec<Row> {
-        let mut rows: Vec<Row> = self.database.lock().rows().cloned().collect();
-        crate::engine::sort_by(&mut rows, |a, b| a.at.cmp(&b.at));
-        rows
+    pub fn halted(&self) -> Option<String> {
+        self.database.lock().identity.as_ref()?.halted.clone()
     }
 
     fn call(&self) -> Result<MutexGuard<'_, Database>, Unavailable> {

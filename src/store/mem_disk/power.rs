@@ -34,6 +34,14 @@ impl Power {
         self.0.lock().off_at = None;
     }
 
+    /// Runs a test's own look at the disk, whose changes neither fail nor count.
+    pub fn suspended<T>(&self, look: impl FnOnce() -> T) -> T {
+        let before = std::mem::take(&mut *self.0.lock());
+        let seen = look();
+        *self.0.lock() = before;
+        seen
+    }
+
     pub fn is_off(&self) -> bool {
         let state = self.0.lock();
         state.off_at.is_some_and(|at| state.spent >= at)

@@ -15,7 +15,6 @@ use crate::dice::Dice;
 use crate::engine::Now;
 use crate::runtime::harness::{Db, Harness};
 use crate::store::StoreError;
-use crate::store::cluster::backend::SharedJournal;
 use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use crate::store::cluster::{
     Bucket, Checkpoint, Claimed, Finished, Follower, Limits, RestoreRequest, Restored, Writer, restore,
@@ -283,18 +282,17 @@ impl Cluster {
 
     /// The journal is one chain without gaps, it reaches back to the newest manifest, and nobody has halted it.
     pub fn check_journal(&self) {
-        let rows = self.journal.rows();
-        for pair in rows.windows(2) {
-            assert_eq!(
-                pair[0].at.number + 1,
-                pair[1].at.number,
-                "the journal has a fork or a gap: {:?}",
-                (pair[0].at, pair[1].at)
-            );
+        let positions = self.journal.positions();
+        for pair in positions.windows(2) {
+            assert_eq!(pair[0].number + 1, pair[1].number, "the journal has a fork or a gap: {pair:?}");
         }
-        let newest = Bucket::new(Arc::new(self.objects.fork()), ID).manifests().unwrap().pop().unwrap_or_default();
-        assert!(rows.iter().any(|row| row.at == newest), "the journal lacks the newest checkpoint {newest:?}");
-        assert_eq!(self.journal.fork().identity().unwrap().unwrap().halted, None, "the cluster is halted");
+        let folder = format!("{ID}/checkpoints/");
+        let newest = self
+            .objects
+            .with(|objects| objects.keys().rev().find_map(|name| name.strip_prefix(&folder)?[..20].parse().ok()));
+        let newest: i64 = newest.unwrap_or(0);
+        assert!(positions.iter().any(|at| at.number == newest), "the journal lacks the newest checkpoint {newest}");
+        assert_eq!(self.journal.halted(), None, "the cluster is halted");
     }
 
     /// Stops all faults for good.

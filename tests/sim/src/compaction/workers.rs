@@ -229,7 +229,7 @@ impl Workers {
             end = batch.header.next_offset();
         }
         let reader = harness.parts[&part].shared.reader().unwrap();
-        let aborted = harness.disk.faults().suspended(|| reader.aborted(from, end, ReadMode::Block)).unwrap().unwrap();
+        let aborted = harness.without_faults(|| reader.aborted(from, end, ReadMode::Block)).unwrap().unwrap();
         Ok(Phase::Offer(ticket, Offer::of(position..end, from, &bytes, &aborted).unwrap(), records))
     }
 
