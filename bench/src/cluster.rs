@@ -84,7 +84,6 @@ fn folder_bytes(folder: &Path) -> u64 {
 }
 
 /// Stops the broker and removes its directory. Returns how long the next one takes to serve, and to store a record.
-#[expect(clippy::disallowed_methods, reason = "the broker is to lose its disk")]
 fn start_empty(server: &mut Server) -> (Duration, Duration) {
     assert!(server.terminate().success());
     std::fs::remove_dir_all(server.dir().join("data")).unwrap();

@@ -16,7 +16,7 @@ pub(super) const OBJECT_BYTES: u64 = if IS_SMALL { 700 } else { 8 << 20 };
 const REPACK_BYTES: u64 = 32 * OBJECT_BYTES;
 /// That is done while the unused bytes exceed the used ones divided by this, and are worth the requests.
 const WASTE_DIVISOR: u64 = 8;
-const TOLERATED_BYTES: u64 = if IS_SMALL { 0 } else { OBJECT_BYTES };
+const TOLERATED_BYTES: u64 = if IS_SMALL { 1 } else { OBJECT_BYTES };
 
 /// Returns the ranges of a file to upload: the sent bytes that no piece covers.
 ///

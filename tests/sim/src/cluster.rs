@@ -317,6 +317,7 @@ impl Cluster {
             lives
         });
         if self.successor.is_none() && self.dice.once_in(self.rates.fail_overs) {
+            self.followers.retain_mut(|(follower, _)| unless_behind(follower.poll()).is_some());
             self.journal.fail_over(0);
             self.followers.retain(|_| self.dice.once_in(2));
         }

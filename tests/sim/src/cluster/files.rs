@@ -35,6 +35,9 @@ struct State {
     quota: Option<i64>,
 }
 
+/// A file with its unsent bytes, and the handle that wrote them.
+type Written = (Vec<u8>, Option<Arc<dyn File>>);
+
 struct Model {
     cluster: Cluster,
     dice: Dice,
@@ -42,8 +45,7 @@ struct Model {
     writer: Arc<Writer>,
     disk: ClusterDisk,
     rows: ClusterRows,
-    /// The files with their unsent bytes, and the handles that wrote them.
-    written: BTreeMap<String, (Vec<u8>, Option<Arc<dyn File>>)>,
+    written: BTreeMap<String, Written>,
     /// The states since the last confirm, the current one last.
     sent: Vec<State>,
     /// The state at each cut, by its time.

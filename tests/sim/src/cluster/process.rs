@@ -12,7 +12,7 @@ use crate::run::mount;
 use crate::store::cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
-use crate::store::cluster::memory::{MemJournal, MemObjects, first_entries};
+use crate::store::cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
 use crate::store::cluster::{Limits, Setup, Timing, Writer};
 use crate::store::faults::Operation;
 use crate::store::mem_disk::MemDisk;
@@ -131,6 +131,8 @@ impl SharedJournal for Process {
             return self.journal.append(after, row);
         }
         writer.end(KILLED);
+        // Followers can read this last group, and a fail-over can still lose it.
+        self.journal.inject(JournalFault::Unconfirmed);
         self.journal.append(after, &shorter).and(Err(Unavailable(KILLED.to_owned())))
     }
 

@@ -66,7 +66,8 @@ fn a_deposed_leader_answers_nothing() {
 #[test]
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
-    let plays: [(&[(Bug, &str)], Play, u64); 3] = [
+    type Bugs = &'static [(Bug, &'static str)];
+    let plays: [(Bugs, Play, u64); 3] = [
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
