@@ -84,6 +84,10 @@ TOOLS = ("tools",)
 CONSOLE = ("build", "console-units")
 # These tests repeat kills, damage or transactions many times, and take as long as all others together.
 NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip exhausted::"
+# Only the brokers within a test's own process can be put into cluster mode.
+IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
+IN_CLUSTER = f"{SUITE} in-cluster --debug replay -- clients"
+SERVERS = ("build", "servers")
 
 # Earlier steps start first, so the long ones stand before the short ones of their tier.
 STEPS = [
@@ -100,8 +104,9 @@ STEPS = [
     Step("dependencies", LANDING, 0.5, f".ci/tool cargo-deny {DENY}", ()),
     Step("short-tests", QUICK, CORES, f"cargo test {BROKER} -- --test-threads {CORES + 1} {NOT_LONG}", part_of="tests"),
     Step("tests", LANDING, 1.5, readme_test(), ("sim-build",)),
-    Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", ("build", "servers")),
-    Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", ("build", "servers")),
+    Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS),
+    Step("cluster-tests", LANDING, 1.25, f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"),
+    Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", SERVERS),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
     Step("secure-clients", LANDING, 0.5, f"{SUITE} clients --debug --secure --short security snippets franz-go"),
     Step("version-2-clients", LANDING, 0.5, f"ONCELOG_TRANSACTIONS__VERSION=2 {SUITE} clients --debug franz-go"),
@@ -109,14 +114,17 @@ STEPS = [
     Step("stops", LANDING, 1, f"{SUITE} stops --rounds 20 --megabytes 100"),
     Step("memory", LANDING, 1.25, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
     Step("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
-    Step("back-ends", LANDING, 0.5, f"{SUITE} back-ends", ("build", "servers")),
+    Step("back-ends", LANDING, 0.5, f"{SUITE} back-ends", SERVERS),
+    Step("in-cluster", LANDING, 0.75, f"{IN_CLUSTER} franz-go", SERVERS, part_of="cluster-clients"),
     Step("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
-    Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug", ("build", "servers")),
+    Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug", SERVERS),
     Step("packages", LANDING, 1, f'packaging/check "{TARGET}/debug/oncelog"'),
     Step("chart", LANDING, 1, f"{SUITE} chart"),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
     Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
+    Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000', ("sim-build",)),
+    Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),

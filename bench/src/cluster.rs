@@ -18,6 +18,8 @@ use bulk::{BATCH_BYTES, Bulk, PARTITIONS};
 
 const CACHE: &str = "cluster.cache_bytes=2147483648";
 const OFTEN: &str = "cluster.checkpoint_interval_ms=5000";
+/// The database shares its disk with the cache and the bucket here, so a bulk load can stall it for seconds.
+const LONG_LEASE: &str = "cluster.lease_ms=15000";
 const POLL: Duration = Duration::from_millis(200);
 /// How long the broker may take for work in the background.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -37,8 +39,10 @@ struct Bench<'a> {
 }
 
 pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
-    let bench = Bench { plan, servers: Servers::start(Standby::Synchronous), clusters: Cell::new(0) };
     let is_chosen = |name| only.is_none_or(|only| only.split(',').any(|chosen| chosen == name));
+    // The other parts do not depend on a standby, and take much longer with one.
+    let standby = if is_chosen("speed") || is_chosen("journal") { Standby::Synchronous } else { Standby::None };
+    let bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
     is_chosen("speed").then(|| bench.speed());
     is_chosen("volume").then(|| bench.volume());
     is_chosen("garbage").then(|| bench.garbage());
@@ -127,7 +131,7 @@ impl Bench<'_> {
                 (0..rounds).map(|_| (rate(self.cluster(&[])), rate(Server::of(program, &[])))).collect();
             compare(&format!("transactions a second, {producers} producers"), &rates);
         }
-        let (pair, batches) = ([self.cluster(&[OFTEN]), Server::of(program, &[])], 0..128);
+        let (pair, batches) = ([self.cluster(&[OFTEN, LONG_LEASE]), Server::of(program, &[])], 0..128);
         let rate = |took: Duration| f64::from(PARTITIONS) * 128.0 * BATCH_BYTES as f64 / 1e6 / took.as_secs_f64();
         let written = pair.each_ref().map(|server| rate(bulk.create(server, "bulk", &[]).write(batches.clone())));
         compare("MB produced a second", &[written.into()]);
@@ -138,8 +142,9 @@ impl Bench<'_> {
     }
 
     fn volume(&self) {
-        heading(&format!("{} GiB through a cache of 2 GiB", self.plan.gigabytes));
-        let (mut server, bulk) = (self.cluster(&[CACHE, OFTEN]), Bulk::new());
+        heading(&format!("{} GiB through a cache of 2 GiB, with a memory limit of 256 MB", self.plan.gigabytes));
+        let (mut server, bulk) =
+            (self.cluster(&[CACHE, OFTEN, LONG_LEASE, "memory.limit_bytes=256000000"]), Bulk::new());
         let each = self.plan.gigabytes * f64::from(1 << 30) / BATCH_BYTES as f64 / f64::from(PARTITIONS);
         #[expect(clippy::cast_possible_truncation, reason = "it is a count of batches")]
         let (all, mut starts) = (each.ceil() as i64, Vec::new());
@@ -180,7 +185,8 @@ impl Bench<'_> {
         let bucket = format!("cluster.bucket=file://{}", folder.path().display());
         let checks = ["topics.retention_check_interval_ms=1000", "topics.compaction_check_interval_ms=1000"];
         let server = self.cluster(
-            &[&[&bucket, "cluster.checkpoint_interval_ms=500", "cluster.history_ms=60000"], &checks[..]].concat(),
+            &[&[&bucket, LONG_LEASE, "cluster.checkpoint_interval_ms=500", "cluster.history_ms=60000"], &checks[..]]
+                .concat(),
         );
         let segments = ("segment.bytes", "8000000");
         let topics = [
@@ -214,7 +220,7 @@ impl Bench<'_> {
             "the database during {} minutes of {RATE} transactions of 10 KiB a second",
             self.plan.minutes
         ));
-        let server = self.cluster(&[CACHE]);
+        let server = self.cluster(&[CACHE, LONG_LEASE]);
         assert_eq!(server.connect().create_topic(TOPIC, 6), 0, "CreateTopics");
         let (mut producer, began) = (Producer::new(&server, 0, 6), now());
         let size = format!("SELECT pg_database_size('{}')", self.database());
