@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::checks::{AWAITS_STANDBY, awaits_standby};
 use super::timestamp;
 use crate::cli::size;
-use crate::cli::table::{escape, json, table};
+use crate::cli::table::{json, table};
 use crate::config::Config;
 use crate::server::{BackEnds, open_database};
 use crate::store::cluster::backend::{SharedJournal, Unavailable};
@@ -72,7 +72,7 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
         problems.push(AWAITS_STANDBY.to_owned());
     }
     let missing = bucket.as_ref().map(|bucket| bucket.missing_objects).filter(|count| *count > 0);
-    problems.extend(missing.map(|count| format!("the bucket lacks {count} of the newest checkpoint's objects")));
+    problems.extend(missing.map(|count| format!("the bucket lacks {count} of the objects of the newest checkpoint")));
     let status = Status { cluster_id, database, bucket, problems };
     if as_json { json(&status) } else { Ok(status.text()) }
 }
@@ -107,7 +107,9 @@ fn stored(BucketUsage { checkpoints, live_bytes, stored_bytes, missing }: Bucket
 impl Status {
     fn text(&self) -> String {
         let mut rows = Vec::new();
-        let mut row = |name: &str, value: String| rows.push(vec![name.to_owned(), escape(&value)]);
+        // A value may quote a server, and its own quotation marks must stay readable.
+        let mut row =
+            |name: &str, value: String| rows.push(vec![name.to_owned(), value.replace(char::is_control, " ")]);
         self.cluster_id.iter().for_each(|id| row("cluster", id.clone()));
         if let Some(Database { members, first_group, last_group, journal_bytes, has_synchronous_standby, .. }) =
             &self.database
