@@ -17,6 +17,8 @@ pub(super) const BATCH_BYTES: usize = 1_000_000;
 const POSITIONS: usize = 1 << 20;
 /// A batch's offset, length and leader epoch, of which the broker sets two.
 const STAMPED_BYTES: usize = 16;
+/// A partition answers this while its log is being opened.
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -97,7 +99,8 @@ impl Topic<'_> {
             let (mut next, mut progressed) = (offsets.start, now());
             while next < offsets.end {
                 let fetched = client.fetch(self.name, part, next, Isolation::ReadCommitted);
-                assert!(fetched.code == 0 && progressed.elapsed() < PATIENCE, "Fetch at {next}: {}", fetched.code);
+                let is_served = [0, NOT_LEADER_OR_FOLLOWER].contains(&fetched.code);
+                assert!(is_served && progressed.elapsed() < PATIENCE, "Fetch at {next}: {}", fetched.code);
                 for batch in fetched.records.chunks_exact(template.len()) {
                     let (sum, rest) = (STAMPED_BYTES + 1..STAMPED_BYTES + 5, STAMPED_BYTES + 5);
                     let is_equal = batch[..8] == next.to_be_bytes()
