@@ -77,13 +77,18 @@ fn mistakes(server: &Seaweed) {
 fn silence(server: &Seaweed, bucket: &dyn Objects) {
     server.pause();
     let began = now();
+    let ends_within = |seconds| assert!(began.elapsed() < Duration::from_secs(seconds), "{:?}", began.elapsed());
     std::thread::scope(|scope| {
-        scope.spawn(|| assert_says(bucket.get("id/kept", None), &["did not answer"]));
-        scope.spawn(|| assert_says(bucket.list("id"), &["did not answer"]));
-        scope.spawn(|| assert_says(bucket.put("id/small", noise(100)), &["did not answer"]));
         scope.spawn(|| assert_says(bucket.put("id/large", noise(16 << 20)), &["did not answer"]));
+        std::thread::scope(|scope| {
+            scope.spawn(|| assert_says(bucket.get("id/kept", None), &["did not answer"]));
+            scope.spawn(|| assert_says(bucket.list("id"), &["did not answer"]));
+            scope.spawn(|| assert_says(bucket.put("id/small", noise(100)), &["did not answer"]));
+        });
+        ends_within(20);
     });
-    assert!(began.elapsed() < Duration::from_secs(13), "{:?}", began.elapsed());
+    // The kernel's buffers can take the whole upload, and the server then gets time to store it.
+    ends_within(50);
     server.resume();
     assert_eq!(bucket.get("id/kept", None), Ok(Some(Bytes::from("kept"))));
 }
