@@ -42,7 +42,8 @@ pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
     let is_chosen = |name| only.is_none_or(|only| only.split(',').any(|chosen| chosen == name));
     // The other parts do not depend on a standby, and take much longer with one.
     let standby = if is_chosen("speed") || is_chosen("journal") { Standby::Synchronous } else { Standby::None };
-    let bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
+    let mut bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
+    is_chosen("speed").then(|| bench.servers.database.grow_log());
     is_chosen("speed").then(|| bench.speed());
     is_chosen("volume").then(|| bench.volume());
     is_chosen("garbage").then(|| bench.garbage());
@@ -127,8 +128,11 @@ impl Bench<'_> {
                 let measured = measure_on(&server, load, time);
                 measured.transactions.len() as f64 / measured.seconds
             };
-            let rates: Vec<_> =
-                (0..rounds).map(|_| (rate(self.cluster(&[])), rate(Server::of(program, &[])))).collect();
+            let round = |_| {
+                self.servers.database.recycle_log();
+                (rate(self.cluster(&[])), rate(Server::of(program, &[])))
+            };
+            let rates: Vec<_> = (0..rounds).map(round).collect();
             compare(&format!("transactions a second, {producers} producers"), &rates);
         }
         let (pair, batches) = ([self.cluster(&[OFTEN, LONG_LEASE]), Server::of(program, &[])], 0..128);

@@ -136,6 +136,29 @@ impl Postgres {
         self.standby.as_mut().expect("a database that was started with a standby")
     }
 
+    /// Gives both servers 1 GiB of write-ahead log to reuse, as servers have that have been busy for a while. A new one
+    /// must fill each file of its log with zeros first, and every commit waits for that.
+    pub fn grow_log(&mut self) {
+        [&mut self.primary].into_iter().chain(&mut self.standby).for_each(|server| server.set("min_wal_size", "1GB"));
+        for _ in 0..64 {
+            self.primary.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()");
+        }
+        self.recycle_log();
+    }
+
+    /// Takes the checkpoint that the servers take every five minutes, after which they reuse the files of their log.
+    pub fn recycle_log(&self) {
+        self.primary.sql("CHECKPOINT");
+        let position = self.primary.sql("SELECT pg_current_wal_flush_lsn()");
+        if let Some(standby) = &self.standby {
+            standby.sql(&format!(
+                "SET statement_timeout = '60s'; DO $$ BEGIN
+                WHILE pg_last_wal_replay_lsn() < '{position}' LOOP PERFORM pg_sleep(0.02); END LOOP; END $$"
+            ));
+            standby.sql("CHECKPOINT");
+        }
+    }
+
     /// Stops the primary, and promotes the standby, whose commits then wait for nobody.
     pub fn fail_over(&mut self) {
         self.primary.stop();
