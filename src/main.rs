@@ -127,8 +127,7 @@ fn run() -> Result<(), Failure> {
         Command::Acl(args) => print(args.run()),
         Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
         Command::Doctor(args) => {
-            // A client's machine need not have valid settings.
-            let cluster = load(&flags).ok().map(|loaded| loaded.config.cluster);
+            let cluster = load(&flags).map(|loaded| loaded.config.cluster);
             Ok(doctor::run(&args, cluster.as_ref(), &mut io::stdout())?)
         }
         Command::Cluster(args) => Ok(args.run(&load(&flags)?.config, &mut io::stdout())?),

@@ -34,6 +34,14 @@ fn fails(bootstrap: &str, flags: &[&str], sentences: &[&str]) {
 }
 
 #[test]
+fn invalid_settings_are_named_and_stop_no_other_check() {
+    let (broker, dir) = (TestBroker::start(), TempDir::new().unwrap());
+    let words = ["doctor", "--bootstrap", &broker.address().to_string()];
+    let said = run(oncelog(dir.path()).env("ONCELOG_CLUSTER__LEASE_MS", "soon").args(words));
+    assert!(said.code == Some(0) && said.stdout.contains("no database or bucket is checked"), "{said:?}");
+}
+
+#[test]
 fn a_broker_that_can_be_reached() {
     let broker = TestBroker::start();
     let at = broker.address();

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, cluster, values};
 use crate::client::Bootstrap;
-use crate::config::{Cluster, HostPort};
+use crate::config::{Cluster, ConfigError, HostPort};
 pub(in crate::cli) use report::Report;
 
 /// The part of the timeout that is reserved for deleting the trial's topic and group.
@@ -48,11 +48,22 @@ pub enum DoctorError {
 }
 
 /// Runs the checks and writes the report. Returns the first problem as the error. If the settings at hand are those
-/// of a `cluster`, its database and bucket come first.
-pub fn run(flags: &Doctor, cluster: Option<&Cluster>, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
+/// of a `cluster`, its database and bucket come first. A client's machine need not have valid settings.
+pub fn run(
+    flags: &Doctor,
+    cluster: Result<&Cluster, &ConfigError>,
+    out: &mut (dyn Write + Send),
+) -> Result<(), DoctorError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DoctorError::Problem)?;
     let mut report = Report::new(out);
-    cluster.into_iter().filter(|cluster| cluster.is_enabled).for_each(|cluster| cluster::check(cluster, &mut report));
+    match cluster {
+        Ok(cluster) if cluster.is_enabled => cluster::check(cluster, &mut report),
+        Ok(_) => {}
+        Err(_) => {
+            report.heading("the broker's settings here".to_owned());
+            report.note("they are invalid, so no database or bucket is checked: `oncelog config` says why");
+        }
+    }
     run_to_end(pin!(check(flags, bootstrap, &mut report)))?;
     report.finish()
 }
