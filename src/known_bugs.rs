@@ -111,6 +111,12 @@ pub enum Bug {
     RootsCollected,
     /// A cut's floor passes an object whose upload is under way.
     NameClosedBeforeStored,
+    /// A checkpoint halts the cluster over lost groups that its own leader can append again.
+    HaltedBeforeRepair,
+    /// A broker halts the cluster over lost groups that another one is appending again.
+    HaltedDuringRepair,
+    /// A broker whose database was replaced compares its groups with the journal of the new cluster.
+    ResyncWithAnotherCluster,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
@@ -186,6 +192,13 @@ pub const OF_CLUSTER_ANSWERS: [(Bug, &str); 3] = [
     (Bug::ReadWithoutNewGroup, "read-without-new-group"),
     (Bug::AdditionNotConfirmed, "addition-not-confirmed"),
     (Bug::CompletedBeforeConfirmed, "completed-before-confirmed"),
+];
+
+/// The bugs with which a broker halts or damages a cluster after a loss of groups.
+pub const OF_CLUSTER_LOSSES: [(Bug, &str); 3] = [
+    (Bug::HaltedBeforeRepair, "halted-before-repair"),
+    (Bug::HaltedDuringRepair, "halted-during-repair"),
+    (Bug::ResyncWithAnotherCluster, "resync-with-another-cluster"),
 ];
 
 /// Whether the bug is enabled, which it never is outside the simulator.

@@ -19,7 +19,7 @@ use crate::engine::log::epochs::topic_id_text;
 use crate::metrics::Metrics;
 use crate::postgres::Database;
 use crate::runtime::cluster::{
-    Candidacy, Candidate, Checkpointer, Leadership, RealTiming, Schedule, metered_journal, metered_objects,
+    Candidacy, Candidate, Checkpointer, Leadership, RealTiming, Schedule, Upkeep, metered_journal, metered_objects,
 };
 use crate::runtime::router::Router;
 use crate::store::StoreError;
@@ -36,6 +36,7 @@ const COPIES_BYTES: usize = 32 << 20;
 const START_RETRY_MS: u64 = 1_000;
 const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;
+const DAMAGE_MS: u64 = 250;
 const ANNOUNCE_MS: u64 = 1_000;
 /// A leader whose coordinator has had no turn during this many announcements gives up the lead.
 const STALLED_ANNOUNCEMENTS: u32 = 30;
@@ -287,14 +288,25 @@ impl Leader {
             Checkpointer::new(Arc::clone(&self.leadership), schedule, Arc::clone(&self.metrics), mirror.now());
         while mirror.counts().last_checkpoint.is_none() {
             std::thread::sleep(Duration::from_millis(checkpointer.step(mirror.now())?));
-            self.leadership.checkpoint_problem().iter().for_each(|why| status.set(why));
+            self.leadership.problem(Upkeep::Checkpoint).iter().for_each(|why| status.set(why));
         }
         self.repeat("checkpoints", move |_| checkpointer.step(mirror.now()))
     }
 
-    /// Reports failures to the running broker from now on, and watches its coordinator.
+    /// Reports failures to the running broker from now on, and watches its logs and its coordinator.
     pub(super) fn serve(&mut self, router: &Arc<Router>) -> Result<(), StartError> {
         self.router.get_or_init(|| Arc::downgrade(router));
+        // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
+        let (watched, mut verified) = (Arc::downgrade(router), 0);
+        self.repeat("damage", move |leadership| {
+            let damaged = watched.upgrade().map_or(0, |router| router.partitions.damaged());
+            match (damaged > verified).then(|| leadership.writer.mirror().verify_cache()) {
+                None | Some(Ok(())) => verified = damaged,
+                Some(Err(StoreError::Busy(_))) => {}
+                Some(Err(error)) => return Err(error),
+            }
+            Ok(DAMAGE_MS)
+        })?;
         let (metrics, mut turns, mut stalled) = (Arc::clone(&self.metrics), 0, 0);
         self.repeat("members", move |leadership| {
             stalled = if std::mem::replace(&mut turns, metrics.coordinator_turns()) == turns { stalled + 1 } else { 0 };

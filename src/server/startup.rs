@@ -295,7 +295,13 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
     let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
     let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
-    Ok(DataDir { disk, space, rows, boot, flush_rows: Arc::new(move || writer.confirm()) })
+    // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
+    let measured = Arc::clone(&space);
+    let flush_rows = Arc::new(move || {
+        writer.confirm()?;
+        measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
+    });
+    Ok(DataDir { disk, space, rows, boot, flush_rows })
 }
 
 /// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.

@@ -81,7 +81,12 @@ pub(super) fn pause(cluster: &mut Cluster<'_>) {
 
 /// Wakes a deposed leader with requests waiting, to which its old state would give wrong answers.
 fn wake(cluster: &Cluster<'_>, old: usize, clients: [Client; 4], committed: &Open) {
-    let end = records::fetch(cluster.run, (PAIRS, 0), 0).unwrap().high_watermark;
+    let mut end = None;
+    wait("the new leader's end", || {
+        end = records::fetch(cluster.run, (PAIRS, 0), 0).filter(|it| it.code == 0).map(|it| it.high_watermark);
+        end.is_some()
+    });
+    let end = end.unwrap();
     let [mut lister, mut reader, mut writer, mut aborter] = clients;
     let listed = lister.send(8, &list_offsets_request(PAIRS, 0, LATEST, ReadUncommitted));
     let read = reader.send(12, &fetch_request(PAIRS, 0, end, ReadUncommitted));
@@ -102,8 +107,7 @@ fn wake(cluster: &Cluster<'_>, old: usize, clients: [Client; 4], committed: &Ope
 
 fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     let count = cluster.options.rounds.unwrap_or(cluster.long_or(200, 5));
-    // The bulk is written with the longer lease, because a batch whose answer is lost could not be sent again.
-    cluster.start();
+    cluster.start_for_bulk();
     let mut bulk = Bulk::create(cluster.run, "bulk");
     bulk.write(BULK_BATCHES);
     cluster.checkpoint(0);
@@ -117,8 +121,10 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     for round in 1..=count {
         cluster.run.history.lock().enter_round(round);
         let open = cluster.pairs.begin();
-        let leader = cluster.leader();
+        cluster.leader();
         load.burst(dice.ms(60, 300));
+        // With the short lease, a busy machine can change the leader at any time.
+        let leader = cluster.leader();
         gaps.push(fault(cluster, leader, &open, &mut dice));
         load.work();
         if round % EVICTION_ROUNDS == 2 {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::fixture::{Cluster, JOURNAL_BYTES, LEASE};
 use super::load::Load;
-use super::records::{self, Bulk, KAFKA_STORAGE_ERROR, PAIRS};
+use super::records::{self, Bulk, KAFKA_STORAGE_ERROR, Keyed, PAIRS};
 use super::relay::Link;
 use super::{throughout, wait};
 use crate::child::now;
@@ -28,7 +28,7 @@ fn restart_cold(cluster: &mut Cluster<'_>) {
 /// The bucket is slow, then silent, and then closes all connections.
 pub(super) fn away(cluster: &mut Cluster<'_>) {
     let relay = cluster.relay_bucket();
-    cluster.start();
+    cluster.start_for_bulk();
     let mut cold = Bulk::create(cluster.run, "cold");
     cold.write(10);
     restart_cold(cluster);
@@ -37,16 +37,19 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
     relay.set(Link::Slow);
     cluster.checkpoint(0);
     load.work();
+    let mut keyed = Keyed::create(cluster.run);
 
     let (half, mut longest) = (Duration::from_secs(cluster.long_or(30, 4)), Duration::ZERO);
     for link in [Link::Silent, Link::Cut] {
         relay.set(link);
+        (0..2).for_each(|_| keyed.write());
         let committed = load.committed();
         throughout(half, || {
             let began = now();
             cluster.pairs.commit_one();
             cluster.pairs.check();
             longest = longest.max(began.elapsed());
+            assert!(!keyed.is_compacted(), "a segment is compacted without the bucket");
             let (code, batches) = cold.try_read(2).unwrap();
             assert!(
                 batches == 0 && code != KAFKA_STORAGE_ERROR && (code == 0 || RETRIABLE.contains(&code)),
@@ -65,6 +68,7 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
 
     relay.set(Link::Open);
     cold.check();
+    wait("a compaction", || keyed.is_compacted());
     cluster.checkpoint(0);
     assert_eq!((cluster.leader(), cluster.nodes[0].logged("starting over")), (0, 0));
     // The bucket now has all that was written without it.
@@ -115,12 +119,12 @@ pub(super) fn take_over_without(cluster: &mut Cluster<'_>) {
 
 pub(super) fn journal_limit(cluster: &mut Cluster<'_>) {
     let relay = cluster.relay_bucket();
-    cluster.start();
+    cluster.start_for_bulk();
     cluster.run.refuses.store(true, Ordering::Release);
     let (mut bulk, load, open) = (Bulk::create(cluster.run, "bulk"), Load::start(cluster.run), cluster.pairs.begin());
     relay.set(Link::Cut);
     wait("a refusal", || {
-        assert!(bulk.bytes() < JOURNAL_BYTES + JOURNAL_BYTES / 4, "the journal is far beyond its limit");
+        assert!(bulk.bytes() <= JOURNAL_BYTES, "the journal is beyond its limit");
         bulk.try_write() == KAFKA_STORAGE_ERROR
     });
     cluster.say(&format!("records were refused after {} bytes, with a limit of {JOURNAL_BYTES}", bulk.bytes()));
@@ -142,13 +146,13 @@ pub(super) fn journal_limit(cluster: &mut Cluster<'_>) {
 /// One topic's objects are deleted, and another's are overwritten. Later they are put back.
 pub(super) fn lost_object(cluster: &mut Cluster<'_>) {
     let objects = cluster.objects();
-    cluster.start();
+    cluster.start_for_bulk();
     cluster.pairs.check();
     cluster.checkpoint(0);
     let (folder, mut saved) = (format!("{}/data", objects.folders().unwrap()[0]), Vec::<(String, Bytes)>::new());
     let topics = ["missing", "wrong"].map(|topic| {
         let (mut bulk, before) = (Bulk::create(cluster.run, topic), objects.list(&folder).unwrap());
-        bulk.write(6);
+        bulk.write(10);
         cluster.checkpoint(0);
         let new = objects.list(&folder).unwrap().into_iter().filter(|object| !before.contains(object));
         let names: Vec<_> =
@@ -156,9 +160,9 @@ pub(super) fn lost_object(cluster: &mut Cluster<'_>) {
         saved.extend(names.iter().map(|name| (name.clone(), objects.get(name, None).unwrap().unwrap())));
         (bulk, names)
     });
-    // The log's end is in an object that stays whole.
+    // The log's end is in an object that stays whole. It is short, so its upload takes in no large piece before it.
     let [(mut missing, deleted), (mut wrong, overwritten)] = topics;
-    [&mut missing, &mut wrong].into_iter().for_each(|bulk| bulk.write(3));
+    [&mut missing, &mut wrong].into_iter().for_each(|bulk| bulk.write(1));
     restart_cold(cluster);
     objects.delete(&deleted).unwrap();
     for (name, bytes) in saved.iter().filter(|(name, _)| overwritten.contains(name)) {

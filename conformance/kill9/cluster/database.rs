@@ -241,6 +241,7 @@ pub(super) fn held_table(cluster: &mut Cluster<'_>) {
         let held = cluster.journal();
         (0..4).for_each(|_| cluster.checkpoint(0));
         throughout(Duration::from_secs(cluster.long_or(5, 1)), || busy.load.work());
+        wait("a warning that names the cause", || cluster.nodes[0].page("/readyz").contains("from pg_dump"));
         let grown = cluster.journal();
         cluster.sql(&format!("SELECT pg_terminate_backend(pid) {holder}"));
         assert!(session.join().unwrap().is_err(), "the lock ended early");

@@ -162,6 +162,14 @@ impl Cluster<'_> {
         self.pairs.commit_one();
     }
 
+    /// Like `start`, but that process keeps its connections through a stall of the database. A batch of [`records::Bulk`]
+    /// whose answer is lost could not be sent again.
+    pub(super) fn start_for_bulk(&mut self) {
+        self.set("CLUSTER__LEASE_MS", "30000");
+        self.start();
+        self.set("CLUSTER__LEASE_MS", &LEASE.as_millis().to_string());
+    }
+
     pub(super) fn start_both(&mut self) {
         self.start();
         self.follow(1);

@@ -58,6 +58,7 @@ const FAILURES: &[Scenario] = &[
     ("dropped-database", restore::dropped),
     ("empty-database", restore::empty),
     ("old-database", restore::old),
+    ("moved-database", restore::moved),
     ("silent-leader", brokers::silent_leader),
     ("cold-follower", brokers::cold_follower),
     ("failing-cache", brokers::failing_cache),

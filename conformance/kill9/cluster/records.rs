@@ -151,6 +151,38 @@ impl Pairs {
     }
 }
 
+/// A compacted topic. Each batch has a record that compaction keeps, and one that the next batch replaces.
+pub(super) struct Keyed {
+    run: &'static Run,
+    batches: usize,
+}
+
+impl Keyed {
+    const TOPIC: &str = "keyed";
+
+    pub(super) fn create(run: &'static Run) -> Self {
+        let configs = [("cleanup.policy", "compact"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0")];
+        assert_eq!(run.broker.connect(Client::try_connect).unwrap().create_topic_with(Self::TOPIC, 1, &configs), 0);
+        Self { run, batches: 0 }
+    }
+
+    /// The values are so large that a compacted segment goes to the bucket, and not through the database.
+    pub(super) fn write(&mut self) {
+        let record = |key: String| (Some(key.into_bytes()), Some(vec![b'x'; 300_000]));
+        let records = [self.batches.to_string(), "replaced".to_owned()].map(record).to_vec();
+        let request = produce_request(Self::TOPIC, 0, None, Batch { records, ..Batch::plain(2) }.bytes());
+        assert_eq!(Appended::of(&line(self.run).settle(9, &request, |answer| Appended::of(answer).code).0).code, 0);
+        self.batches += 1;
+    }
+
+    #[track_caller]
+    pub(super) fn is_compacted(&self) -> bool {
+        let count = read(self.run, (Self::TOPIC, 0)).len();
+        assert!(count > self.batches, "compaction has lost a key");
+        count < 2 * self.batches
+    }
+}
+
 /// Equal batches of half a megabyte, each with one record.
 pub(super) struct Bulk {
     run: &'static Run,

@@ -139,3 +139,24 @@ pub(super) fn old(cluster: &mut Cluster<'_>) {
     cluster.await_lead_of(0);
     assert_goes_on(cluster);
 }
+
+/// The manual's steps for moving to another database, with a transaction that no checkpoint has.
+pub(super) fn moved(cluster: &mut Cluster<'_>) {
+    cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "3600000");
+    cluster.start();
+    let open = cluster.pairs.begin();
+    cluster.nodes[0].process.terminate().unwrap();
+    assert_says(&cluster.nodes[0].output(&["cluster", "leave"], 0), "the bucket has all of it");
+    // A supervisor starts a broker with the old settings.
+    cluster.nodes[1].process.spawn();
+    cluster.nodes[1].await_unready("has left this database");
+    assert_says(&cluster.nodes[1].output(RESTORE, 1), "has left this database");
+    cluster.administer("CREATE DATABASE moved OWNER oncelog");
+    let url = cluster.url(&cluster.servers.database.hosts()).replace(cluster.name, "moved");
+    cluster.set("CLUSTER__DATABASE", &url);
+    cluster.nodes[0].output(FORCE, 0);
+    cluster.lead(0);
+    throughout(LEASE + Duration::from_secs(1), || assert!(!cluster.nodes[1].is_ready()));
+    cluster.pairs.commit(&open);
+    assert_goes_on(cluster);
+}

@@ -5,7 +5,6 @@ mod status;
 
 use std::cell::Cell;
 use std::io::{self, Write};
-use std::path::Path;
 
 use clap::{Args, Subcommand};
 
@@ -14,7 +13,8 @@ use super::{size, values};
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::server::BackEnds;
-use crate::store::cluster::{RestoreRequest, restore};
+use crate::store::StoreError;
+use crate::store::cluster::{RestoreRequest, Setup, leave, restore};
 pub(in crate::cli) use checks::check;
 
 const PROGRESS_MS: i64 = 1_000;
@@ -37,6 +37,12 @@ pub enum ClusterCommand {
     Doctor,
     /// Start a new journal from the bucket, after the database was lost or the cluster was halted
     Restore(Restore),
+    /// Halt the cluster and move all that its database has to the bucket, before a restore into another database
+    Leave {
+        /// Go on although objects are missing
+        #[arg(long)]
+        force: bool,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -55,6 +61,7 @@ impl Cluster {
             None => status::show(config, false),
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
             Some(ClusterCommand::Restore(args)) => args.run(config),
+            Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
             Some(ClusterCommand::Doctor) => {
                 let mut report = Report::new(out);
                 check(&config.cluster, &mut report);
@@ -69,36 +76,46 @@ fn timestamp(wall_ms: i64) -> String {
     jiff::Timestamp::from_millisecond(wall_ms).map_or_else(|_| wall_ms.to_string(), |time| format!("{time:.3}"))
 }
 
-impl Restore {
-    /// The command has a cache of its own, because a halted broker may be running in the same data directory.
-    fn run(&self, config: &Config) -> Result<String, String> {
-        let back_ends = BackEnds::of(&config.cluster)?;
-        let dir = config.data_dir.join(format!("restore.{}", std::process::id()));
-        std::fs::create_dir_all(&dir).map_err(|error| format!("{} cannot be created: {error}", dir.display()))?;
-        let restored = self.run_in(&dir, back_ends, config);
-        if let Err(error) = std::fs::remove_dir_all(&dir) {
-            drop(writeln!(io::stderr(), "{} is left behind: {error}", dir.display()));
-        }
-        restored
-    }
+type Step<T> = fn(&Setup, RestoreRequest, &dyn Fn(&str)) -> Result<T, StoreError>;
 
-    fn run_in(&self, dir: &Path, back_ends: BackEnds, config: &Config) -> Result<String, String> {
-        let (clock, shown) = (Clock::system(), Cell::new((0, String::new())));
-        // A stage is shown at once, and its count once a second.
-        let progress = |text: &str| {
-            let (stage, (mono_ms, before)) = (text.split(':').next().unwrap_or_default().to_owned(), shown.take());
-            let is_due = stage != before || clock.mono_ms() >= mono_ms + PROGRESS_MS;
-            is_due.then(|| drop(writeln!(io::stderr(), "{text}")));
-            shown.set((if is_due { clock.mono_ms() } else { mono_ms }, stage));
-        };
-        let request = RestoreRequest {
-            at_wall_ms: self.at,
-            force: self.force,
-            lease_ms: config.cluster.lease_ms.unsigned_abs(),
-            checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
-        };
-        let restored =
-            restore(&back_ends.setup(config, dir, &clock)?, request, &progress).map_err(|error| error.to_string())?;
+/// The command has a cache of its own, because a halted broker may be running in the same data directory.
+fn with_cache<T>(config: &Config, args: &Restore, step: Step<T>) -> Result<T, String> {
+    let back_ends = BackEnds::of(&config.cluster)?;
+    let dir = config.data_dir.join(format!("restore.{}", std::process::id()));
+    std::fs::create_dir_all(&dir).map_err(|error| format!("{} cannot be created: {error}", dir.display()))?;
+    let (clock, shown) = (Clock::system(), Cell::new((0, String::new())));
+    // A stage is shown at once, and its count once a second.
+    let progress = |text: &str| {
+        let (stage, (mono_ms, before)) = (text.split(':').next().unwrap_or_default().to_owned(), shown.take());
+        let is_due = stage != before || clock.mono_ms() >= mono_ms + PROGRESS_MS;
+        is_due.then(|| drop(writeln!(io::stderr(), "{text}")));
+        shown.set((if is_due { clock.mono_ms() } else { mono_ms }, stage));
+    };
+    let request = RestoreRequest {
+        at_wall_ms: args.at,
+        force: args.force,
+        lease_ms: config.cluster.lease_ms.unsigned_abs(),
+        checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
+    };
+    let setup = back_ends.setup(config, &dir, &clock);
+    let outcome = setup.and_then(|setup| step(&setup, request, &progress).map_err(|error| error.to_string()));
+    if let Err(error) = std::fs::remove_dir_all(&dir) {
+        drop(writeln!(io::stderr(), "{} is left behind: {error}", dir.display()));
+    }
+    outcome
+}
+
+fn run_leave(config: &Config, force: bool) -> Result<String, String> {
+    let id = with_cache(config, &Restore { at: None, force }, leave)?;
+    Ok(format!(
+        "Cluster {id} is halted, and the bucket has all of it. Set cluster.database to an empty database, and run `oncelog \
+         cluster restore --force`.\n"
+    ))
+}
+
+impl Restore {
+    fn run(&self, config: &Config) -> Result<String, String> {
+        let restored = with_cache(config, self, restore)?;
         let extent = match restored.has_journal {
             true => "with all that the database still had".to_owned(),
             false => format!("as of {}", timestamp(restored.wall_ms)),

@@ -24,6 +24,8 @@ pub struct Candidate {
     announce_mono_ms: i64,
     metrics: Arc<Metrics>,
     status: String,
+    /// The advice for a halt that the last roster has shown.
+    halted: Option<String>,
 }
 
 pub enum Candidacy {
@@ -42,12 +44,13 @@ impl Candidate {
             announce_mono_ms: now.mono_ms,
             metrics,
             status,
+            halted: None,
         }
     }
 
     /// Why this broker is not ready, for an operator.
     pub fn status(&self) -> &str {
-        &self.status
+        self.halted.as_deref().unwrap_or(&self.status)
     }
 
     /// After an error the process must restart.
@@ -72,7 +75,7 @@ impl Candidate {
 
     fn retry(self, status: String, now: Now) -> Candidacy {
         let claim_mono_ms = now.mono_ms + (1 + OUTAGE_LEASES) * self.lease_ms;
-        Candidacy::Follows(Self { status, claim_mono_ms, ..self }, RETRY_MS)
+        Candidacy::Follows(Self { status, claim_mono_ms, halted: None, ..self }, RETRY_MS)
     }
 
     /// Returns the pause before the next step, or `None` if a claim is due.
@@ -96,8 +99,8 @@ impl Candidate {
             self.announce_mono_ms = now.mono_ms + ANNOUNCE_MS;
             let roster = self.follower.announce()?;
             report(self.follower.mirror(), Some(&roster), &self.metrics);
-            if let Some(reason) = roster.halted {
-                self.status = halted_advice(&reason);
+            self.halted = roster.halted.as_deref().map(halted_advice);
+            if self.halted.is_some() {
                 return Ok(Some(RETRY_MS));
             }
         }

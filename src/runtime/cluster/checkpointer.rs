@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::Leadership;
+use super::{Leadership, Upkeep};
 use crate::engine::Now;
 use crate::metrics::Metrics;
 use crate::store::StoreError;
-use crate::store::cluster::backend::Position;
+use crate::store::cluster::backend::{Position, Unavailable};
 use crate::store::cluster::{Checkpoint, Finished};
 
 /// The database holds two to three intervals, and a fourth is written during a slow upload. So an interval ends after this
@@ -21,6 +21,9 @@ const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
 const RETRY_MS: u64 = 1_000;
 const POLL_MS: u64 = 50;
+/// A reader can hold a table for a moment, so only this many failures in a row are reported.
+const REPORTED_TRIMS: u32 = 3;
+const TABLE_IN_USE: &str = "another session holds a table of the journal: exclude the schema oncelog from pg_dump";
 
 #[derive(Debug, Clone, Copy)]
 pub struct Schedule {
@@ -38,6 +41,7 @@ pub struct Checkpointer {
     last_cut: (i64, u64, Option<u64>),
     unchanged: u32,
     untrimmed: Option<Position>,
+    failed_trims: u32,
     uncollected: Option<Finished>,
     collect_mono_ms: i64,
 }
@@ -55,6 +59,7 @@ impl Checkpointer {
             last_cut: (now.mono_ms - age_ms, 0, None),
             unchanged: 0,
             untrimmed: None,
+            failed_trims: 0,
             uncollected: None,
             collect_mono_ms: now.mono_ms,
         }
@@ -64,7 +69,7 @@ impl Checkpointer {
     pub fn step(&mut self, now: Now) -> Result<u64, StoreError> {
         match self.try_step(now) {
             Err(StoreError::Busy(why) | StoreError::Full(why) | StoreError::Damaged(why)) => {
-                self.leadership.set_checkpoint_problem(Some(why));
+                self.leadership.set_problem(Upkeep::Checkpoint, Some(why));
                 Ok(RETRY_MS)
             }
             stepped => stepped,
@@ -76,14 +81,17 @@ impl Checkpointer {
         if let Some(running) = &mut self.running {
             let Some(finished) = running.step(writer)? else { return Ok(0) };
             tracing::debug!(position = finished.at.number, bytes = finished.live_bytes, "checkpoint taken");
-            self.leadership.set_checkpoint_problem(None);
+            self.leadership.set_problem(Upkeep::Checkpoint, None);
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
             (self.running, self.untrimmed) = (None, Some(finished.at));
             self.uncollected = (now.mono_ms >= self.collect_mono_ms).then_some(finished);
             return Ok(0);
         }
-        // An outage is left to the appends to report.
-        let is_trimmed = self.untrimmed.is_none_or(|at| writer.trim(at) == Ok(true));
+        let trimmed = self.untrimmed.map_or(Ok(true), |at| writer.trim(at));
+        let is_trimmed = trimmed == Ok(true);
+        self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
+        let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |Unavailable(why)| why);
+        self.leadership.set_problem(Upkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
         self.untrimmed.take_if(|_| is_trimmed);
         if let Some(finished) = self.uncollected.take() {
             self.collect(&finished, now);

@@ -17,13 +17,32 @@ use crate::store::cluster::Writer;
 const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
                           synchronous_standby_names, or cluster.database_replication if that is intended";
 
+/// The work that keeps the journal small.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Upkeep {
+    Checkpoint,
+    Trim,
+}
+
+impl Upkeep {
+    const ALL: [Self; 2] = [Self::Checkpoint, Self::Trim];
+
+    /// What to say when it begins to fail, and when it works again.
+    fn phrases(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Checkpoint => ("a checkpoint cannot go on", "checkpoints work again"),
+            Self::Trim => ("trimming fails", "the journal is trimmed again"),
+        }
+    }
+}
+
 pub struct Leadership {
     pub writer: Arc<Writer>,
     lease_ms: i64,
     wants_standby: bool,
     lacks_standby: AtomicBool,
-    /// Why the last step of a checkpoint has failed, if it has.
     checkpoint_problem: Mutex<Option<String>>,
+    trim_problem: Mutex<Option<String>>,
     lease_passed: Notify,
 }
 
@@ -37,6 +56,7 @@ impl Leadership {
             wants_standby,
             lacks_standby: AtomicBool::new(false),
             checkpoint_problem: Mutex::new(None),
+            trim_problem: Mutex::new(None),
             lease_passed: Notify::new(),
         }
     }
@@ -86,16 +106,25 @@ impl Leadership {
         self.writer.check()
     }
 
-    pub(super) fn set_checkpoint_problem(&self, why: Option<String>) {
-        match (std::mem::replace(&mut *self.checkpoint_problem.lock(), why.clone()), why) {
-            (None, Some(why)) => tracing::warn!(why, "a checkpoint cannot go on, and is tried again"),
-            (Some(_), None) => tracing::info!("checkpoints work again"),
+    fn problem_of(&self, upkeep: Upkeep) -> &Mutex<Option<String>> {
+        match upkeep {
+            Upkeep::Checkpoint => &self.checkpoint_problem,
+            Upkeep::Trim => &self.trim_problem,
+        }
+    }
+
+    pub(super) fn set_problem(&self, upkeep: Upkeep, why: Option<String>) {
+        let (fails, works) = upkeep.phrases();
+        match (std::mem::replace(&mut *self.problem_of(upkeep).lock(), why.clone()), why) {
+            (None, Some(why)) => tracing::warn!(why, "{fails}, and is tried again"),
+            (Some(_), None) => tracing::info!("{works}"),
             (None, None) | (Some(_), Some(_)) => {}
         }
     }
 
-    pub fn checkpoint_problem(&self) -> Option<String> {
-        self.checkpoint_problem.lock().clone()
+    /// Why the last step of that work has failed, if it has.
+    pub fn problem(&self, upkeep: Upkeep) -> Option<String> {
+        self.problem_of(upkeep).lock().clone()
     }
 
     /// Why the broker cannot serve, if it cannot.
@@ -106,12 +135,11 @@ impl Leadership {
 
     /// Returns the warnings for the operator.
     pub fn alarms(&self) -> Vec<String> {
-        let checkpoint =
-            self.checkpoint_problem().map(|why| format!("the journal grows, because a checkpoint cannot go on: {why}"));
-        checkpoint
-            .into_iter()
-            .chain(self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned()))
-            .collect()
+        let grows = |upkeep: Upkeep| {
+            self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
+        };
+        let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
+        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).collect()
     }
 }
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
-pub use leadership::Leadership;
+pub use leadership::{Leadership, Upkeep};
 pub use metered::{metered_journal, metered_objects};
 
 use crate::clock::Clock;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::backend::{Objects, Position, Unavailable};
-use super::format::{ObjectName, Piece, Retained, is_newer_format, numbers};
+use super::format::{ObjectName, Piece, Retained, is_damage, numbers};
 use super::manifest::Manifest;
 use super::spans::length;
 use crate::store::StoreError;
@@ -46,13 +46,18 @@ impl Bucket {
         format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
     }
 
-    /// Loads the newest of `positions` that is not damaged, or reports the damage of the newest.
-    pub(super) fn newest_whole(&self, positions: &[Position]) -> Result<Option<(Position, Manifest)>, StoreError> {
+    /// Loads the newest of `positions` for which neither the manifest nor `load` finds damage, or reports the damage of the
+    /// newest.
+    pub(super) fn newest_whole<T>(
+        &self,
+        positions: &[Position],
+        mut load: impl FnMut(Position, Manifest) -> Result<T, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
         let mut damage = None;
         for at in positions.iter().rev() {
-            match self.manifest(*at) {
-                Err(error @ StoreError::Damaged(_)) if !is_newer_format(&error) => damage = damage.or(Some(error)),
-                loaded => return loaded.map(|manifest| Some((*at, manifest))),
+            match self.manifest(*at).and_then(|manifest| load(*at, manifest)) {
+                Err(error) if is_damage(&error) => damage = damage.or(Some(error)),
+                loaded => return loaded.map(Some),
             }
         }
         damage.map_or(Ok(None), Err)

@@ -213,8 +213,9 @@ impl Chunk {
         let (start, end) = (as_usize(range.start - self.at), as_usize(range.end - self.at));
         let blocks = start / BLOCK_BYTES..end.div_ceil(BLOCK_BYTES);
         let written = self.written.lock();
-        let (length, sums) = (written.length, written.sums.get(blocks.clone()).unwrap_or_default().to_vec());
+        let (length, sums) = (written.length, written.sums.get(blocks.clone()).map(<[u32]>::to_vec));
         drop(written);
+        let sums = sums.filter(|_| end <= length).ok_or(io::ErrorKind::UnexpectedEof)?;
         let mut buffer = vec![0; BLOCK_BYTES];
         for (first, sum) in blocks.map(|block| block * BLOCK_BYTES).zip(sums) {
             buffer.resize(BLOCK_BYTES.min(length - first), 0);
@@ -224,9 +225,8 @@ impl Chunk {
                     .cache
                     .failed(io::Error::other(format!("chunk {} does not match its checksum", self.number))));
             }
-            into.extend_from_slice(
-                buffer.get(start.saturating_sub(first)..buffer.len().min(end - first)).unwrap_or_default(),
-            );
+            let used = buffer.get(start.saturating_sub(first)..buffer.len().min(end - first));
+            into.extend_from_slice(used.ok_or(io::ErrorKind::UnexpectedEof)?);
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::IS_SMALL;
-use super::backend::Position;
+use super::backend::{Position, Unavailable};
 use super::cache::{Local, as_usize};
 use super::format::{Entry, ObjectName, Piece, Retained};
 use super::garbage::retain;
@@ -188,12 +188,16 @@ impl Checkpoint {
 /// Going on would delete the other history's objects.
 fn check_newest_manifest(writer: &Writer) -> Result<(), StoreError> {
     let Some(newest) = writer.mirror.bucket.manifests()?.pop() else { return Ok(()) };
-    let mut control = writer.control.lock();
-    if control.contains(newest)? || newest.number < control.bounds()?.first.number {
+    let belongs = || -> Result<bool, Unavailable> {
+        let mut control = writer.control.lock();
+        Ok(control.contains(newest)? || newest.number < control.bounds()?.first.number)
+    };
+    // A fail-over may have lost groups that no append has missed yet. A confirm appends them again.
+    if belongs()? || !is_in(Bug::HaltedBeforeRepair) && writer.confirm().and_then(|()| Ok(belongs()?))? {
         return Ok(());
     }
     let reason = format!("the bucket's checkpoint {} does not belong to this database's journal", newest.number);
-    control.halt(&reason)?;
+    writer.control.lock().halt(&reason)?;
     writer.end(&halted_advice(&reason));
     writer.check()
 }
@@ -287,7 +291,7 @@ fn upload(writer: &Writer, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>
     drop(source);
     // No cut can come before the pieces are recorded, so the name need not stay open.
     let name = writer.open_name().1;
-    let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone()));
+    let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
     if !included.is_empty() {
         bucket.put_data(&name, bytes.into())?;
     }

@@ -273,7 +273,7 @@ impl Handle {
         drop(content);
         read_held(&local, &range, &mut bytes)?;
         let (name, file) = (self.writer.open_name(), self.node.number);
-        let pieces = pack(name.1, &bytes, [range]);
+        let pieces = pack(name.1, &bytes, [range])?;
         let uploaded = self.mirror().bucket.put_data(&name.1, bytes.into()).map_err(io::Error::other);
         if !is_in(Bug::StoredBeforeUpload) {
             uploaded?;

@@ -8,8 +8,9 @@ use super::Setup;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, FORMAT, Group};
-use super::members::{announce, halted_advice};
+use super::format::{Entry, FORMAT, Group, is_damage};
+use super::manifest::Manifest;
+use super::members::announce;
 use super::mirror::Mirror;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
@@ -73,18 +74,34 @@ impl Follower {
                 ),
             }));
         }
-        // If that manifest is damaged, an earlier one serves as well, as long as the journal reaches back to it.
-        let (start, manifest) = bucket.newest_whole(&positions)?.unzip();
-        let start = start.unwrap_or_default();
-        if start != at && !journal.contains(start)? {
-            return Err(StoreError::Busy(format!(
-                "the manifest of checkpoint {} is damaged: put it back, or run `oncelog cluster restore`",
+        let damaged = || {
+            StoreError::Busy(format!(
+                "the manifest or the meta.db of checkpoint {} is missing or damaged in the bucket: put it back, or run \
+                 `oncelog cluster restore`",
                 at.number
-            )));
+            ))
+        };
+        // If that checkpoint is damaged, an earlier one serves as well, as long as the journal reaches back to it.
+        let load = |start, manifest: Manifest| {
+            if start != at && !journal.contains(start)? {
+                return Err(damaged());
+            }
+            let is_vacant = manifest.checkpoints.last().is_none_or(|own| own.is_root);
+            Ok((start, is_vacant, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?))
+        };
+        let (start, is_vacant, mirror) = match bucket.newest_whole(&positions, load) {
+            Ok(Some(loaded)) => loaded,
+            Ok(None) => (Position::default(), true, Mirror::load(setup.clone(), bucket, None)?),
+            Err(error) => return Err(if is_damage(&error) { damaged() } else { error }),
+        };
+        if start != at {
+            mirror.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(
+                damaged = at.number,
+                "an object of the newest checkpoint is lost, so an earlier one is used"
+            );
         }
-        let is_vacant = manifest.as_ref().and_then(|it| it.checkpoints.last()).is_none_or(|own| own.is_root);
-        let mirror = Arc::new(Mirror::load(setup.clone(), bucket, manifest)?);
-        let (chain, knows_bucket) = (Chain::new(journal, start, setup.limits.copies_bytes), newest.is_some());
+        let (chain, mirror, knows_bucket) = (Chain::new(journal, &mirror, start), Arc::new(mirror), newest.is_some());
         Ok(Self { mirror, chain, unapplied: VecDeque::new(), step: Step::Read, is_vacant, knows_bucket })
     }
 
@@ -146,7 +163,7 @@ impl Follower {
 
     /// Returns whether the journal ends with the last group that this follower has read or formed.
     fn resync(&mut self) -> Result<bool, StoreError> {
-        match self.chain.resync()? {
+        match self.chain.resync(self.mirror.now().mono_ms)? {
             Resync::Continues { resent } => {
                 self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
                 Ok(true)
@@ -160,7 +177,7 @@ impl Follower {
             Resync::Trimmed => {
                 Err(StoreError::Broken("this broker has fallen behind the journal's oldest group".to_owned()))
             }
-            Resync::Halted(reason) => Err(StoreError::Broken(halted_advice(&reason))),
+            Resync::Ended(why) => Err(StoreError::Broken(why)),
         }
     }
 

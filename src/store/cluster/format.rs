@@ -295,6 +295,7 @@ fn newer_format(what: &str, format: u8) -> StoreError {
     StoreError::Damaged(format!("{what} has format {format} and this release knows {FORMAT}: {UPGRADE}"))
 }
 
-pub(super) fn is_newer_format(error: &StoreError) -> bool {
-    matches!(error, StoreError::Damaged(why) if why.ends_with(UPGRADE))
+/// What a newer release has written is no damage, and must never be passed over.
+pub(super) fn is_damage(error: &StoreError) -> bool {
+    matches!(error, StoreError::Damaged(why) if !why.contains("newer release"))
 }

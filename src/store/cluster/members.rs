@@ -5,6 +5,8 @@ use super::{FORMAT, Setup};
 use crate::engine::fields::{Reader, Writer};
 
 const VERSION: u8 = 1;
+/// The reason for the halt in a database that the cluster has moved out of.
+pub(super) const LEFT: &str = "it has left this database";
 
 /// Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,5 +50,6 @@ pub fn advises_restore(why: &str) -> bool {
 
 /// Tells an operator what to do about a halt.
 pub fn halted_advice(reason: &str) -> String {
-    format!("the cluster is halted, because {reason}. Run `oncelog cluster restore`")
+    let advice = if reason == LEFT { "Set cluster.database to the new one" } else { "Run `oncelog cluster restore`" };
+    format!("the cluster is halted, because {reason}. {advice}")
 }

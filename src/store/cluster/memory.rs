@@ -36,6 +36,8 @@ pub struct MemJournal {
     database: Arc<Mutex<Database>>,
     /// Whether this connection works while the database is away.
     is_unaffected: bool,
+    /// How many promotions there had been at this connection's last call. Each one breaks it.
+    promotions: Option<u32>,
 }
 
 #[derive(Clone, Default)]
@@ -48,6 +50,7 @@ struct Database {
     faults: VecDeque<JournalFault>,
     late: Vec<(u8, Position, Row)>,
     is_away: bool,
+    promotions: u32,
     /// The last trim: the newest group at that time, the lap of the table, and its rows.
     last_trim: Option<(i64, i64, SortedMap<i64, Row>)>,
 }
@@ -97,20 +100,21 @@ impl Database {
 
     fn create(&mut self, id: &str, first: &Row) {
         let identity = Some(Identity { id: id.to_owned(), halted: None });
-        *self =
-            Self { identity, replicated: first.at.number, faults: std::mem::take(&mut self.faults), ..Self::default() };
+        let (faults, promotions) = (std::mem::take(&mut self.faults), self.promotions);
+        *self = Self { identity, replicated: first.at.number, faults, promotions, ..Self::default() };
         self.table(first.at.lap).insert(first.at.number, first.clone());
     }
 
     /// Runs the late appends that are due, and takes this call's fault.
-    fn begin_call(&mut self, is_unaffected: bool) -> JournalFault {
+    fn begin_call(&mut self, is_unaffected: bool, promotions: &mut Option<u32>) -> JournalFault {
         for (calls, after, row) in std::mem::take(&mut self.late) {
             match calls.checked_sub(1) {
                 Some(calls) => self.late.push((calls, after, row)),
                 None => drop(self.append(after, &row)),
             }
         }
-        let fault = if self.is_away && !is_unaffected {
+        let is_broken = promotions.replace(self.promotions).is_some_and(|before| before != self.promotions);
+        let fault = if is_broken || self.is_away && !is_unaffected {
             JournalFault::Refused
         } else {
             self.faults.pop_front().unwrap_or(JournalFault::Pass)
@@ -154,7 +158,7 @@ impl MemJournal {
         if let Some((_, lap, rows)) = database.last_trim.take_if(|(after, ..)| lost > 0 && kept <= *after) {
             *database.table(lap) = rows;
         }
-        database.faults.push_front(JournalFault::Refused);
+        database.promotions += 1;
     }
 
     /// Returns the positions of all groups in order. A fork of the chain shows as a number that occurs twice.
@@ -164,13 +168,19 @@ impl MemJournal {
         positions
     }
 
+    /// Drops the cluster, as an operator drops its database.
+    pub fn clear(&self) {
+        let mut database = self.database.lock();
+        *database = Database { promotions: database.promotions + 1, ..Database::default() };
+    }
+
     pub fn halted(&self) -> Option<String> {
         self.database.lock().identity.as_ref()?.halted.clone()
     }
 
-    fn call(&self) -> Result<MutexGuard<'_, Database>, Unavailable> {
+    fn call(&mut self) -> Result<MutexGuard<'_, Database>, Unavailable> {
         let mut database = self.database.lock();
-        (database.begin_call(self.is_unaffected) == JournalFault::Pass)
+        (database.begin_call(self.is_unaffected, &mut self.promotions) == JournalFault::Pass)
             .then_some(database)
             .ok_or_else(|| unavailable("database"))
     }
@@ -195,7 +205,7 @@ impl SharedJournal for MemJournal {
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
         let mut database = self.database.lock();
-        let fault = database.begin_call(self.is_unaffected);
+        let fault = database.begin_call(self.is_unaffected, &mut self.promotions);
         let appended = match fault {
             JournalFault::Pass | JournalFault::AnswerLost | JournalFault::Unconfirmed => database.append(after, row),
             JournalFault::Late(calls) => {

@@ -154,6 +154,27 @@ impl Mirror {
         self.with_replica(Replica::load)
     }
 
+    /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
+    pub fn verify_cache(&self) -> Result<(), StoreError> {
+        let nodes: Vec<_> =
+            self.state.lock().directory.dirs().values().flat_map(|files| files.values().cloned()).collect();
+        let mut bytes = Vec::new();
+        for node in nodes {
+            let ranges: Vec<_> = node.content.lock().local.all().iter().map(|span| span.range.clone()).collect();
+            // Only one chunk is held at a time, so that eviction can go on.
+            for range in ranges {
+                let held = node.content.lock().local.part(&range);
+                for span in held.all() {
+                    bytes.clear();
+                    let verified = span.value.read_verified(&span.range, &mut bytes);
+                    self.cache.check()?;
+                    verified.map_err(|error| StoreError::from_read("the cache in data_dir", &error))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Whether the cache is full of bytes that the bucket lacks.
     pub fn is_cache_full(&self) -> bool {
         self.counters.kept_bytes.load(Ordering::Relaxed) > 0

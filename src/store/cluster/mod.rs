@@ -42,13 +42,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use bucket::{Bucket, BucketUsage};
+pub use chain::REPAIR_MS;
 pub use checkpoint::{Checkpoint, Finished};
 pub use disk::ClusterDisk;
 pub use follower::{Claimed, Follower, Polled};
 pub use format::{FORMAT, Retained};
 pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
-pub use restore::{RestoreRequest, Restored, restore};
+pub use restore::{RestoreRequest, Restored, leave, restore};
 pub use rows::ClusterRows;
 pub use writer::{Writer, is_deposed};
 

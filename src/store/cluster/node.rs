@@ -77,7 +77,7 @@ impl Node {
                 (pos, Local::Chunk(chunk))
             }
             Some(Span { value: Local::Memory(bytes), range }) if range.start == 0 => {
-                (0, from_front(cache, bytes.get(..as_usize(pos)).unwrap_or_default(), parts, end)?)
+                (0, from_front(cache, bytes.get(..as_usize(pos)).ok_or(io::ErrorKind::UnexpectedEof)?, parts, end)?)
             }
             None if pos == 0 => (0, from_front(cache, &[], parts, end)?),
             Some(_) | None => (pos, Local::Chunk(cache.chunk(pos, parts)?)),

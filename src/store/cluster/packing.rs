@@ -1,5 +1,6 @@
 //! Decides what a checkpoint uploads, and into which objects. Nothing here does I/O.
 
+use std::io;
 use std::ops::Range;
 
 use super::IS_SMALL;
@@ -75,13 +76,18 @@ pub(super) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64) -> Vec<Vec<T>>
 }
 
 /// Describes the pieces of an object whose `bytes` are these ranges, back to back.
-pub(super) fn pack(object: ObjectName, bytes: &[u8], ranges: impl IntoIterator<Item = Range<u64>>) -> Vec<Piece> {
-    let (small, mut rest) = (|count: usize| u32::try_from(count).unwrap_or(u32::MAX), bytes);
+pub(super) fn pack(
+    object: ObjectName,
+    bytes: &[u8],
+    ranges: impl IntoIterator<Item = Range<u64>>,
+) -> io::Result<Vec<Piece>> {
+    let (small, mut rest) = (|count: usize| u32::try_from(count).ok(), bytes);
     let piece = |range: Range<u64>| {
-        let offset = small(bytes.len() - rest.len());
-        let own = rest.split_off(..as_usize(length(&range))).unwrap_or_default();
-        let (length, object_bytes) = (small(own.len()), small(bytes.len()));
-        Piece { at: range.start, length, crc: crc32c::crc32c(own), object, offset, object_bytes }
+        let offset = small(bytes.len() - rest.len())?;
+        let own = rest.split_off(..as_usize(length(&range)))?;
+        let (length, object_bytes) = (small(own.len())?, small(bytes.len())?);
+        Some(Piece { at: range.start, length, crc: crc32c::crc32c(own), object, offset, object_bytes })
     };
-    ranges.into_iter().map(piece).collect()
+    let pieces: Option<Vec<Piece>> = ranges.into_iter().map(piece).collect();
+    pieces.filter(|_| rest.is_empty()).ok_or_else(|| io::Error::other("an object's bytes do not match its pieces"))
 }

@@ -9,9 +9,10 @@ use super::backend::{Position, SharedJournal};
 use super::bucket::{Bucket, BucketUsage};
 use super::checkpoint::Checkpoint;
 use super::follower::{Claimed, Follower, first_row};
-use super::format::{ObjectName, Retained};
+use super::format::{ObjectName, Retained, is_damage};
 use super::garbage::KEEP_ALL;
 use super::manifest::Manifest;
+use super::members::{LEFT, halted_advice};
 use super::{Limits, Setup};
 use crate::store::StoreError;
 
@@ -48,13 +49,18 @@ fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
     Err(StoreError::Busy(why.into()))
 }
 
-/// Reports each stage to `progress`. A refusal changes nothing, and a restore that was interrupted can be repeated.
+/// Reports each stage to `progress`. A restore that fails leaves the cluster as it was or halted, and can be repeated.
 pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<Restored, StoreError> {
     let mut journal = (setup.connect)();
+    if halt_of(&mut *journal)?.is_some_and(|reason| reason == LEFT) && !request.force {
+        return refused(
+            "the cluster has left this database: set cluster.database to the new one, or add --force if it never ran there",
+        );
+    }
     let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
     progress("checking that the bucket has all objects");
     let mut choice = choose(&bucket, request)?;
-    let is_continued = last.is_some() && journal.contains(choice.newest.at)? && journal.contains(choice.highest)?;
+    let mut is_continued = last.is_some() && choice.is_continued_by(&mut *journal)?;
     if !is_continued && !request.force {
         check_last_resort(&choice, request, setup.timing.now().wall_ms)?;
     }
@@ -64,8 +70,12 @@ pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) 
     }
     // Also when an earlier time is chosen, so that the choice can be undone.
     if is_continued {
-        checkpoint_journal(setup, progress)?;
-        choice = choose(&bucket, request)?;
+        match checkpoint_journal(setup, progress) {
+            Ok(()) => choice = choose(&bucket, request)?,
+            Err(error) if !is_damage(&error) => return Err(error),
+            Err(_) if request.force => is_continued = false,
+            Err(error) => return refused(format!("{error}: add --force to give up what no checkpoint has")),
+        }
     }
     let Choice { mut checkpoints, highest, newest, chosen, mut manifest, usage } = choice;
     let highest = bucket.data()?.last().map_or(0, |(name, _)| name.claim).max(highest.number).max(last.unwrap_or(0));
@@ -87,9 +97,30 @@ pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) 
     })
 }
 
+/// Halts the cluster, and moves all that its database has to the bucket. A forced restore into another database then loses
+/// nothing, and no broker can go on with this one. Returns the cluster's id.
+pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<String, StoreError> {
+    let mut journal = (setup.connect)();
+    if let Some(reason) = halt_of(&mut *journal)?.filter(|reason| reason != LEFT) {
+        return refused(halted_advice(&reason));
+    }
+    let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
+    progress("checking that the bucket has all objects");
+    let choice = choose(&bucket, request)?;
+    if last.is_none() || !choice.is_continued_by(&mut *journal)? {
+        return refused("this database does not continue the bucket's newest checkpoint: check cluster.database");
+    }
+    journal.halt(LEFT)?;
+    checkpoint_journal(setup, progress).map(|()| bucket.id().to_owned())
+}
+
+fn halt_of(journal: &mut dyn SharedJournal) -> Result<Option<String>, StoreError> {
+    Ok(journal.identity()?.and_then(|identity| identity.halted))
+}
+
 struct Choice {
     checkpoints: Vec<Retained>,
-    /// The position of the newest manifest, and the newest checkpoint whose manifest is not damaged.
+    /// The position of the newest manifest, and the newest checkpoint from which a broker can start.
     highest: Position,
     newest: Retained,
     chosen: Retained,
@@ -97,9 +128,22 @@ struct Choice {
     usage: BucketUsage,
 }
 
+impl Choice {
+    fn is_continued_by(&self, journal: &mut dyn SharedJournal) -> Result<bool, StoreError> {
+        Ok(journal.contains(self.newest.at)? && journal.contains(self.highest)?)
+    }
+}
+
+/// No broker can start without all of `meta.db`, so not even a forced restore accepts that.
+fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, StoreError> {
+    manifest.meta.all().iter().try_for_each(|span| bucket.piece(&span.value).map(drop))?;
+    Ok(manifest)
+}
+
 fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError> {
     let positions = bucket.manifests()?;
-    let checkpoints = bucket.newest_whole(&positions)?.map(|(_, manifest)| manifest.checkpoints).unwrap_or_default();
+    let whole = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;
+    let checkpoints = whole.map(|manifest| manifest.checkpoints).unwrap_or_default();
     let Some((&highest, &newest)) = positions.last().zip(checkpoints.last()) else {
         return refused("the bucket has no checkpoint");
     };
@@ -107,7 +151,10 @@ fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError
     let Some(chosen) = checkpoints.iter().rfind(is_chosen).copied() else {
         return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
     };
-    let manifest = bucket.manifest(chosen.at)?;
+    let manifest = match bucket.manifest(chosen.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
+        Err(error) if is_damage(&error) => return refused(format!("{error}: choose another time")),
+        manifest => manifest?,
+    };
     let usage = bucket.usage_of(&manifest)?;
     if usage.missing > 0 && !request.force {
         return refused(format!(
@@ -122,7 +169,7 @@ fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError
 fn check_last_resort(choice: &Choice, request: RestoreRequest, now_ms: i64) -> Result<(), StoreError> {
     if choice.highest != choice.newest.at {
         return refused(
-            "the newest checkpoint's manifest is damaged: put it back, or add --force to use an earlier one",
+            "the newest checkpoint's manifest or meta.db is damaged: put it back, or add --force to use an earlier one",
         );
     }
     if now_ms - choice.newest.wall_ms < QUIET_MS.max(2 * request.checkpoint_interval_ms) {

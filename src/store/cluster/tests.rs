@@ -10,7 +10,7 @@ use super::format::{Entry, FORMAT, Group, ObjectName, Piece, Retained, seal};
 use super::garbage::retain;
 use super::manifest::{ListedFile, Manifest};
 use super::node::Content;
-use super::packing::{new_ranges, sparse_objects};
+use super::packing::{new_ranges, pack, sparse_objects};
 use super::spans::Spans;
 use crate::engine::fields::Writer;
 
@@ -136,6 +136,14 @@ fn small_cached_pieces_are_uploaded_again_with_the_new_bytes() {
         content.local.put(cached_from..sent, Local::Memory(Bytes::new()));
         assert_eq!(format!("{:?}", new_ranges(&content)), expected, "{ends:?}");
     }
+}
+
+#[test]
+fn an_object_holds_exactly_its_pieces() {
+    let packed = |bytes: &[u8]| pack(ObjectName::default(), bytes, [7..9, 0..3]);
+    let places = packed(b"abcde").unwrap().iter().map(|piece| (piece.range(), piece.offset)).collect::<Vec<_>>();
+    assert_eq!(places, [(7..9, 0), (0..3, 2)]);
+    assert!(packed(b"abcd").is_err() && packed(b"abcdef").is_err());
 }
 
 #[test]

@@ -191,7 +191,7 @@ impl Writer {
     /// Returns whether the attempt is over.
     fn resync(&self, appender: &mut Appender) -> Result<bool, Unavailable> {
         appender.resyncs += 1;
-        match appender.chain.resync()? {
+        match appender.chain.resync(self.mirror.now().mono_ms)? {
             Resync::Continues { .. } if is_in(Bug::FoundGroupConfirmed) => {
                 (appender.confirmed, appender.chain.confirmed) = (appender.formed, appender.chain.end());
             }
@@ -200,7 +200,7 @@ impl Writer {
                 return Ok(false);
             }
             Resync::Overtaken | Resync::Trimmed => self.end(DEPOSED),
-            Resync::Halted(reason) => self.end(&halted_advice(&reason)),
+            Resync::Ended(why) => self.end(&why),
         }
         Ok(true)
     }
@@ -271,7 +271,9 @@ impl Writer {
         let mut control = self.control.lock();
         let roster = announce(&mut **control, &self.mirror.setup, true, self.position())?;
         roster.halted.iter().for_each(|reason| self.end(&halted_advice(reason)));
-        self.journal_bytes.store(control.bounds()?.bytes, Ordering::Relaxed);
+        // What is appended during the call may be counted twice, but is never left out.
+        let (counted, measured) = (self.journal_bytes(), control.bounds()?.bytes);
+        self.journal_bytes.fetch_add(measured.wrapping_sub(counted), Ordering::Relaxed);
         Ok(roster)
     }
 

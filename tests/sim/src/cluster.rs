@@ -1,11 +1,14 @@
 //! Brokers of one cluster on the back ends in memory: a leader, followers, and deposed leaders that go on.
 //!
 //! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
-//! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, and `answers.rs` a deposed leader.
+//! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
+//! `losses.rs` a database that loses confirmed groups, and `schedule.rs` when claims and checkpoints are due.
 
 pub mod answers;
 pub mod files;
+pub mod losses;
 mod process;
+pub mod schedule;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -85,6 +88,8 @@ pub struct Cluster {
     pub leader: Option<Leader>,
     /// The next leader dies after this many entries.
     pub next_dies_after: Option<usize>,
+    /// Whether no fault strikes a cache, so that upkeep cannot end a leader.
+    has_sound_caches: bool,
     timing: Arc<SimTiming>,
     limits: Limits,
     followers: Vec<(Box<Follower>, Process)>,
@@ -126,6 +131,7 @@ impl Cluster {
             objects: MemObjects::default(),
             leader: None,
             next_dies_after: None,
+            has_sound_caches: false,
             timing: Arc::default(),
             limits: Limits { cache_bytes, journal_bytes: 1 << 30, copies_bytes: 100_000, history_ms },
             followers: Vec::new(),
@@ -194,7 +200,7 @@ impl Cluster {
             }
             2 => self.step_follower().map(|()| Did::Other),
             3 => self.step_zombie().map(|()| Did::Other),
-            4 if self.dice.once_in(rates.lossy_fail_overs) => self.lose_groups().map(|()| Did::Other),
+            4 if self.dice.once_in(rates.lossy_fail_overs) => self.lose_groups(),
             4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
             _ => {
                 let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
@@ -213,12 +219,21 @@ impl Cluster {
     }
 
     /// The leader must live until it has confirmed them again, because nobody else need have them.
-    fn lose_groups(&mut self) -> Result<(), StoreError> {
+    fn lose_groups(&mut self) -> Result<Did, StoreError> {
         self.leader().writer.check()?;
         self.leader().process.die_after(None);
         let led = self.leader().writer.position() - self.leader().claimed_at;
         self.journal.fail_over(self.dice.ms(4).min(led));
-        self.leader().writer.confirm()
+        // Any other connection can meet the loss first.
+        let mut did = Ok(Did::Other);
+        for _ in 0..self.dice.roll(6) {
+            match !self.has_sound_caches || self.dice.once_in(2) {
+                true => self.poll_follower(),
+                false if matches!(did, Ok(Did::Other) | Err(StoreError::Busy(_))) => did = self.leader().upkeep(true),
+                false => {}
+            }
+        }
+        self.leader().writer.confirm().and(did)
     }
 
     fn inject_faults(&mut self) {
@@ -246,13 +261,19 @@ impl Cluster {
         if self.followers.len() < 2 && self.dice.once_in(self.rates.followers) {
             let follower = self.start_follower();
             self.followers.extend(follower);
-        } else if !self.followers.is_empty() {
+        } else {
+            self.poll_follower();
+        }
+        Ok(())
+    }
+
+    fn poll_follower(&mut self) {
+        if !self.followers.is_empty() {
             let chosen = self.dice.index(self.followers.len());
             if unless_behind(self.followers[chosen].0.poll()).is_none() {
                 self.followers.remove(chosen);
             }
         }
-        Ok(())
     }
 
     fn start_follower(&mut self) -> Option<(Box<Follower>, Process)> {

@@ -60,6 +60,7 @@ pub fn run(seed: u64) -> usize {
     let rates = Rates { checkpoints: dice.pick(&[1, 3]), ..Rates::new(&mut dice) };
     // The model does the restores itself, because it must know their state.
     let mut cluster = Cluster::new(dice.draw(), Rates { restores: 0, ..rates });
+    cluster.has_sound_caches = true;
     let (writer, _) = cluster.take_over();
     let (disk, rows) = (ClusterDisk::new(Arc::clone(&writer)), ClusterRows::open(&writer).unwrap().0);
     let (written, sent, cuts, retained) = (BTreeMap::new(), vec![State::default()], BTreeMap::new(), Vec::new());

@@ -56,6 +56,7 @@ struct Life {
     /// The highest group that it has tried to append, and the entries up to there.
     highest: i64,
     entries: usize,
+    before_bounds: Option<Box<dyn FnOnce() + Send>>,
 }
 
 impl Process {
@@ -92,6 +93,11 @@ impl Process {
     /// Kills the leader when it has appended so many more entries. A group could end after any entry, so the last is cut.
     pub fn die_after(&self, entries: Option<usize>) {
         self.life.lock().entries_left = entries;
+    }
+
+    /// Lets another process act just before this one next asks for the journal's bounds.
+    pub(super) fn before_bounds(&self, act: impl FnOnce() + Send + 'static) {
+        self.life.lock().before_bounds = Some(Box::new(act));
     }
 
     /// The number of entries that it has appended as the leader.
@@ -145,6 +151,8 @@ impl SharedJournal for Process {
     }
 
     fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+        let act = self.life.lock().before_bounds.take();
+        act.into_iter().for_each(|act| act());
         self.journal.bounds()
     }
 

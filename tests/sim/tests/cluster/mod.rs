@@ -1,7 +1,7 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, files};
-use oncelog_sim::known_bugs::{Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_RUNS};
+use oncelog_sim::cluster::{answers, files, losses, schedule};
+use oncelog_sim::known_bugs::{Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_RUNS};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
 use oncelog_sim::{compaction, points};
@@ -9,7 +9,8 @@ use oncelog_sim::{compaction, points};
 use super::{SEEN_WITHIN, fresh_skip, say};
 
 /// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
-const RARE: &[(&str, u64)] = &[("trim-without-position", 538), ("trim-of-live-table", 184)];
+const RARE: &[(&str, u64)] =
+    &[("trim-without-position", 836), ("trim-of-live-table", 539), ("marker-sent-before-decision", 277)];
 
 /// Returns `SIM_CLUSTER_SEEDS` seeds from `SIM_CLUSTER_FROM` on, or a few fresh ones.
 fn seeds(few: u64) -> std::ops::Range<u64> {
@@ -64,13 +65,27 @@ fn a_deposed_leader_answers_nothing() {
 }
 
 #[test]
+fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
+    losses::run();
+}
+
+#[test]
+fn claims_and_checkpoints_come_in_time() {
+    let (seeds, mut take_overs) = (seeds(10), 0);
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || take_overs += schedule::run(seed))));
+    say(&format!("cluster schedule, seeds {seeds:?}: {take_overs} take-overs"));
+    assert!(seeds.count() < 10 || take_overs > 0);
+}
+
+#[test]
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 3] = [
+    let plays: [(Bugs, Play, u64); 4] = [
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
+        (&OF_CLUSTER_LOSSES, |_, bug| violation_of(bug, losses::run), 1),
     ];
     let mut unseen = Vec::new();
     for (bugs, play, within) in plays {
