@@ -11,7 +11,7 @@ use oncelog::config::Config;
 use oncelog::server::{BackEnds, Dependencies, start};
 use oncelog::store::cluster::backend::Objects;
 use oncelog::store::cluster::memory::{MemJournal, MemObjects};
-use oncelog::store::cluster::{Bucket, Claimed, Follower, RestoreRequest, Setup, restore};
+use oncelog::store::cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, restore};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use tempfile::TempDir;
 
@@ -250,14 +250,40 @@ fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
 }
 
 #[test]
-fn a_full_journal_refuses_records_until_a_checkpoint_has_emptied_it() {
-    let (broker, mut client) = leader(|config| config.cluster.journal_bytes = Some(4 << 20));
-    let open = begin(&mut client, "open");
-    broker.back_ends.objects.set_away(true);
-    eventually("a refusal", || (client.produce("t", 0, None, &large()).code == KAFKA_STORAGE_ERROR).then_some(()));
-    assert_eq!(client.end_txn("open", open, true), 0);
-    broker.back_ends.objects.set_away(false);
-    eventually("space", || (client.produce("t", 1, None, &Batch::plain(1)).code == 0).then_some(()));
+fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
+    const LIMIT: u64 = 4 << 20;
+    for (journal_bytes, cache_bytes) in [(LIMIT, 16 * LIMIT), (16 * LIMIT, LIMIT)] {
+        let (broker, mut client) = leader(|config| {
+            (config.cluster.journal_bytes, config.cluster.cache_bytes) = (Some(journal_bytes), Some(cache_bytes));
+            (config.storage.low_free_bytes, config.storage.high_free_bytes) = (1 << 20, 2 << 20);
+        });
+        let (open, writer) = (begin(&mut client, "open"), &broker.running().broker.leadership().unwrap().writer);
+        broker.back_ends.objects.set_away(true);
+        for code in std::iter::repeat_with(|| client.produce("t", 0, None, &large()).code) {
+            if code == KAFKA_STORAGE_ERROR {
+                break;
+            }
+            assert_eq!(code, 0);
+            assert!(writer.appended_bytes() <= journal_bytes, "the journal is beyond its limit");
+            writer.mirror().tidy().unwrap();
+            assert!(writer.mirror().counts().cache_bytes <= cache_bytes + LIMIT / 2, "the cache is beyond its limit");
+        }
+        assert_eq!(client.end_txn("open", open, true), 0);
+        broker.back_ends.objects.set_away(false);
+        eventually("space", || (client.produce("t", 1, None, &Batch::plain(1)).code == 0).then_some(()));
+    }
+}
+
+#[test]
+fn the_console_shows_the_journal_the_cache_and_the_checkpoint() {
+    let (broker, mut client) = leader(|_| {});
+    assert_eq!(client.produce("t", 0, None, &large()).code, 0);
+    let shown = broker.get("broker");
+    let figure = |name: &str| shown["storage"]["cluster"][name].as_u64().unwrap();
+    assert_eq!(shown["cluster_mode"], true);
+    assert!((500_000..figure("cache_limit_bytes")).contains(&figure("cache_bytes")), "{shown}");
+    assert!((1..figure("journal_limit_bytes")).contains(&figure("journal_bytes")), "{shown}");
+    assert!(figure("checkpoint_unix_ms") > 0, "{shown}");
 }
 
 #[test]
@@ -334,22 +360,56 @@ fn the_bucket_alone_restores_whole_transactions() {
 }
 
 #[test]
-fn a_damaged_manifest_costs_nothing_while_the_journal_reaches_back_to_another() {
+fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another() {
+    // The newest object that begins like an SQLite file is the newest checkpoint's `meta.db`.
+    for (folder, start) in [("/checkpoints/", ""), ("/data/", "SQLite format 3")] {
+        let (mut broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
+        let writer = Arc::clone(&broker.running().broker.leadership().unwrap().writer);
+        for id in ["a", "b"] {
+            commit(&mut client, id);
+            let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+            while checkpoint.step(&writer).unwrap().is_none() {}
+        }
+        drop(writer);
+        broker.crash();
+        let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());
+        let run = |back_ends: &MemBackEnds, force| {
+            restore(&back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {})
+        };
+        back_ends.objects.with(|objects| {
+            let found =
+                objects.iter().filter(|(name, bytes)| name.contains(folder) && bytes.starts_with(start.as_bytes()));
+            objects.insert(found.last().unwrap().0.clone(), "damaged".into());
+        });
+
+        let alone = MemBackEnds { objects: back_ends.objects.fork(), ..MemBackEnds::default() };
+        assert!(run(&alone, false).unwrap_err().to_string().contains("manifest or meta.db is damaged"));
+        run(&alone, true).unwrap();
+        for (back_ends, expected) in [(alone, 1), (back_ends, 2)] {
+            broker.back_ends = back_ends;
+            broker.start_again(|_| {});
+            assert_eq!(counts(&mut broker.connect()), [expected; 2], "{folder}");
+            broker.crash();
+        }
+    }
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "it changes the cache behind the broker's back")]
+fn damage_in_the_cache_restarts_the_broker() {
     let (mut broker, mut client) = leader(|_| {});
-    commit(&mut client, "a");
+    assert_eq!(client.produce("t", 0, None, &large()).code, 0);
     await_checkpoint(&broker);
+    // A chunk that is removed meanwhile does not matter.
+    for chunk in std::fs::read_dir(broker.config().data_dir.join("cache/chunks")).unwrap().flatten() {
+        let length = chunk.metadata().map_or(0, |metadata| usize::try_from(metadata.len()).unwrap());
+        (length > 500_000).then(|| drop(std::fs::write(chunk.path(), vec![0; length])));
+    }
+    drop(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)));
+    eventually("a restart", || broker.is_broken().then_some(()));
     broker.crash();
-    broker.back_ends.objects.with(|objects| {
-        let newest = objects.keys().filter(|name| name.contains("/checkpoints/")).last().unwrap().clone();
-        objects.insert(newest, "damaged".into());
-    });
-    let (dir, alone) =
-        (TempDir::new().unwrap(), MemBackEnds { objects: broker.back_ends.objects.fork(), ..MemBackEnds::default() });
-    let run = |force| restore(&alone.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {});
-    assert!(run(false).unwrap_err().to_string().contains("manifest is damaged"));
-    run(true).unwrap();
     broker.start_again(|_| {});
-    assert_eq!(counts(&mut broker.connect()), [1, 1]);
+    assert_eq!(counts(&mut broker.connect()), [1, 0]);
 }
 
 #[test]

@@ -21,9 +21,17 @@ const LISTENERS = [
 /** @type {T.Column<{ name: string, min: number, max: number }>[]} */
 const REQUESTS = [{ head: 'Request', wide: true, cell: (each) => each.name }, { head: 'Versions', number: true, cell: (each) => (each.min === each.max ? each.min : `${each.min} to ${each.max}`) }];
 
+const backEnds = (/** @type {T.BackEnds} */ cluster, /** @type {boolean} */ refused) => [
+  ['Journal', html`<span class="age"><span class=${refused ? 'bad-text figure' : 'figure'}>${size(cluster.journal_bytes)}</span><${Meter} share=${cluster.journal_bytes / cluster.journal_limit_bytes} late=${refused} label="Journal used" /><span class="dim">of ${size(cluster.journal_limit_bytes)}</span></span>`, 'the newest changes, in the database; near the limit records are refused'],
+  ['Last checkpoint', cluster.checkpoint_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.checkpoint_unix_ms)} ago`, 'the bucket has everything up to then'],
+  ['Cache', `${size(cluster.cache_bytes)} of ${size(cluster.cache_limit_bytes)}`, `${counted(cluster.cache_misses, 'read')} needed a download`],
+  cluster.lost_pieces > 0 && ['Lost objects', html`<span class="bad-text">${counted(cluster.lost_pieces, 'download')} failed</span>`, 'an object in the bucket is missing or wrong'],
+];
+
 const Storage = (/** @type {NonNullable<T.Broker['storage']>} */ storage) => html`<${Facts} items=${[
-  ['Free', storage.disk_free_bytes === null || !storage.disk_total_bytes ? 'unknown' : html`<span class="age"><span class=${storage.records_refused ? 'bad-text figure' : 'figure'}>${size(storage.disk_free_bytes)}</span><${Meter} share=${1 - storage.disk_free_bytes / storage.disk_total_bytes} late=${storage.records_refused} label="Disk used" /><span class="dim">of ${size(storage.disk_total_bytes)}</span></span>`, `below ${size(storage.low_free_bytes)} records are refused`],
-  ['Records', size(storage.log_bytes) || 'unknown', html`in <code>${storage.data_dir}</code>`],
+  ...(storage.cluster ? backEnds(storage.cluster, storage.records_refused) : []),
+  !storage.cluster && ['Free', storage.disk_free_bytes === null || !storage.disk_total_bytes ? 'unknown' : html`<span class="age"><span class=${storage.records_refused ? 'bad-text figure' : 'figure'}>${size(storage.disk_free_bytes)}</span><${Meter} share=${1 - storage.disk_free_bytes / storage.disk_total_bytes} late=${storage.records_refused} label="Disk used" /><span class="dim">of ${size(storage.disk_total_bytes)}</span></span>`, `below ${size(storage.low_free_bytes)} records are refused`],
+  ['Records', size(storage.log_bytes) || 'unknown', storage.cluster ? 'in the bucket and the journal' : html`in <code>${storage.data_dir}</code>`],
   storage.fsync_p99_ms !== null && ['A flush takes', `at most ${count(storage.fsync_p99_ms)} ms`, '99 of 100, since the start'],
   ['Last scrub', storage.scrub_finished_unix_ms === null ? 'none yet' : `${lasting(now() - storage.scrub_finished_unix_ms)} ago`, storage.scrub_enabled ? 'reads all records to find damage' : html`turned off by <code>storage.scrub_interval_ms</code>`],
 ]} />`;
@@ -38,15 +46,15 @@ export function Cluster() {
   const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
   useTick(1000);
   const running = open.answer?.items ?? [];
-  return html`<header class="head"><h1>Cluster</h1>${broker && html`<p class="dim">one node, up for ${lasting(now() - broker.started_unix_ms)}</p>`}</header>
+  return html`<header class="head"><h1>Cluster</h1>${broker && html`<p class="dim">${broker.cluster_mode ? 'on PostgreSQL and a bucket; the leader is' : 'one node,'} up for ${lasting(now() - broker.started_unix_ms)}</p>`}</header>
     <${Failed} ...${{ problem, since_ms, again }} />${!broker && !problem && html`<${Waiting} />`}
     ${broker && html`<h2 class="section">Listeners</h2>${broker.listeners ? html`<${Table} stack caption="Listeners" columns=${LISTENERS} items=${broker.listeners} keyOf="name" />` : lacking('DescribeConfigs')}
       <div class="section-head"><h2 class="section">Transactions</h2><${Link} to=${['transactions']}>All ${counted(broker.counts.transactional_ids, 'id')}</${Link}></div>
       ${running.length ? html`<${Ids} items=${running} /><${Shortened} page=${open.answer} />` : open.answer && html`<p class="dim">None is open.</p>`}
       <div class="columns"><section><h2 class="section">Storage</h2>${broker.storage ? html`<${Storage} ...${broker.storage} />` : lacking('Describe')}</section>
       <section><h2 class="section">Durability</h2>${broker.durability === null ? lacking('DescribeConfigs') : html`<${Facts} items=${[
-        ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
-        ['A commit is answered', 'when readers can see it'], ['Copies', 'one', 'there is no replication'],
+        broker.cluster_mode ? ['Acknowledged means', 'committed in the database', 'it survives the loss of all brokers and their disks'] : ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
+        ['A commit is answered', 'when readers can see it'], broker.cluster_mode ? ['Copies', 'those of the database and the bucket', 'the broker keeps only a cache'] : ['Copies', 'one', 'there is no replication'],
       ]} />`}</section>
       <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], broker.counts.state_bytes !== undefined && ['Memory for state', size(broker.counts.state_bytes), `of ${size(broker.counts.state_limit_bytes ?? 0)}, for topics, groups, offsets and ids`], ['Security', SECURITY[broker.security], html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
       <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}

@@ -10,6 +10,7 @@ use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::http::Caller;
 use crate::http::admin::gauges::holds_back;
 use crate::http::admin::transactions::is_visible;
+use crate::runtime::cluster::Leadership;
 use crate::wire::Api;
 
 pub(super) const READS: &[ReadRoute] = &[
@@ -21,6 +22,20 @@ pub(super) const READS: &[ReadRoute] = &[
         })
     }),
 ];
+
+fn back_ends(leadership: &Leadership) -> Value {
+    let writer = &leadership.writer;
+    let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
+    json!({
+        "journal_bytes": writer.journal_bytes(),
+        "journal_limit_bytes": limits.journal_bytes,
+        "cache_bytes": counts.cache_bytes,
+        "cache_limit_bytes": limits.cache_bytes,
+        "cache_misses": counts.misses,
+        "lost_pieces": counts.lost_pieces,
+        "checkpoint_unix_ms": counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
+    })
+}
 
 impl Console {
     async fn get_broker(&self, caller: &Caller) -> ApiResult {
@@ -63,6 +78,7 @@ impl Console {
                 || caller.permissions.allows_any(Operation::Create, ResourceType::Topic),
             "durability": sees_settings.then_some(config.durability.as_str()),
             "marker_sync": sees_settings.then_some(config.marker_sync.as_str()),
+            "cluster_mode": config.cluster.is_enabled,
             "listeners": sees_settings.then_some(listeners),
             "storage": storage,
             "counts": counts,
@@ -88,6 +104,7 @@ impl Console {
             "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
             "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
+            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership)),
         }))
     }
 

@@ -31,7 +31,7 @@ impl TestBroker {
     }
 
     #[track_caller]
-    fn get(&self, path: &str) -> Value {
+    pub(crate) fn get(&self, path: &str) -> Value {
         self.call(&format!("GET /v1/{path}"), "", 200)
     }
 
