@@ -86,6 +86,9 @@ CONSOLE = ("build", "console-units")
 NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip exhausted::"
 # Only the brokers within a test's own process can be put into cluster mode.
 IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
+TESTS_IN_CLUSTER = f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"
+# These take long, and what they check hardly depends on where the data is stored.
+MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console::"
 IN_CLUSTER = f"{SUITE} in-cluster --debug replay -- clients"
 SERVERS = ("build", "servers")
 
@@ -105,7 +108,7 @@ STEPS = [
     Step("short-tests", QUICK, CORES, f"cargo test {BROKER} -- --test-threads {CORES + 1} {NOT_LONG}", part_of="tests"),
     Step("tests", LANDING, 1.5, readme_test(), ("sim-build",)),
     Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS),
-    Step("cluster-tests", LANDING, 1.25, f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"),
+    Step("cluster-tests", LANDING, 1.25, f"{TESTS_IN_CLUSTER} {MOSTLY_STATELESS}", part_of="all-cluster-tests"),
     Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", SERVERS),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
     Step("secure-clients", LANDING, 0.5, f"{SUITE} clients --debug --secure --short security snippets franz-go"),
@@ -124,6 +127,7 @@ STEPS = [
     Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
     Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000', ("sim-build",)),
+    Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),

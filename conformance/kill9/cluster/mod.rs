@@ -170,10 +170,15 @@ fn play(options: &Options, servers: &Servers, (name, scenario): Scenario, failed
 
 /// Polls until the condition holds.
 #[track_caller]
-fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+fn wait(what: &str, holds: impl FnMut() -> bool) {
+    wait_within(PATIENCE, what, holds);
+}
+
+#[track_caller]
+fn wait_within(patience: Duration, what: &str, mut holds: impl FnMut() -> bool) {
     let began = now();
     while !holds() {
-        assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(began.elapsed() < patience, "{what}: not within {patience:?}");
         std::thread::sleep(GLANCE);
     }
 }

@@ -57,22 +57,25 @@ impl Node {
         self.page("/readyz").starts_with("ready\n")
     }
 
-    /// Waits until `/readyz` has this text, and returns the page.
+    /// Waits until `/readyz` begins with `state` and has this text.
     #[track_caller]
-    pub(super) fn await_saying(&mut self, text: &str) -> String {
-        let mut page = String::new();
-        wait(&format!("/readyz says {text:?}"), || {
+    fn await_page(&mut self, state: &str, text: &str) {
+        wait(&format!("/readyz says {state:?} and {text:?}"), || {
             self.process.runs().unwrap();
-            page = self.page("/readyz");
-            page.contains(text)
+            let page = self.page("/readyz");
+            page.starts_with(state) && page.contains(text)
         });
-        page
     }
 
     #[track_caller]
+    pub(super) fn await_saying(&mut self, text: &str) {
+        self.await_page("", text);
+    }
+
+    /// Until its lease has passed, a leader is ready and may give the same reason in a warning.
+    #[track_caller]
     pub(super) fn await_unready(&mut self, reason: &str) {
-        let page = self.await_saying(reason);
-        assert!(page.starts_with("not ready\n"), "{page}");
+        self.await_page("not ready\n", reason);
     }
 
     #[track_caller]
