@@ -219,7 +219,7 @@ impl Bench<'_> {
     }
 
     fn journal(&self) {
-        const RATE: u32 = 100;
+        const RATE: u32 = 40;
         heading(&format!(
             "the database during {} minutes of {RATE} transactions of 10 KiB a second",
             self.plan.minutes
@@ -230,7 +230,8 @@ impl Bench<'_> {
         let size = format!("SELECT pg_database_size('{}')", self.database());
         let (seconds, mut peak, mut commits) = (self.plan.minutes * 60, 0, 0);
         for second in 1..=seconds {
-            while commits < second * RATE && began.elapsed().as_secs() < second.into() {
+            // The size follows the rate, so what a slow second has missed is not made up for.
+            for _ in (0..RATE).take_while(|_| began.elapsed().as_secs() < second.into()) {
                 producer.commit_anywhere();
                 commits += 1;
             }
