@@ -136,7 +136,7 @@ STEPS = [
     Step("budget", FULL, ALONE, f"{VALGRIND} && {BENCH} budget {RELEASE}", ("build", "release")),
     Step("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
     Step("static", FULL, CORES, "packaging/check", TOOLS),
-    Step("upgrade", FULL, 1.5, f"{SUITE} upgrade"),
+    Step("upgrade", FULL, 1.5, f"{SUITE} upgrade", SERVERS),
     Step("fuzz", FULL, CORES, "tests/fuzz/run"),
     Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep', ("sim-build",)),
     Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ONE_TEST} sim write_points", ("sim-build",)),

@@ -157,7 +157,18 @@ const LAYERS: &[Layer] = &[
     // It opens the database and the bucket as a broker does, with no broker there.
     Layer {
         part: "cli/cluster",
-        may_use: &["cli/cluster", "cli/doctor", "cli", "server", "postgres", "store", "clock", "config"],
+        may_use: &[
+            "cli/cluster",
+            "cli/backup",
+            "cli/doctor",
+            "cli/verify",
+            "cli",
+            "server",
+            "postgres",
+            "store",
+            "clock",
+            "config",
+        ],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
     Layer {

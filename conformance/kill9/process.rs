@@ -73,6 +73,11 @@ impl Broker {
         self.variables.push((name.to_owned(), value.to_owned()));
     }
 
+    /// Takes back all variables whose names begin like this.
+    pub(crate) fn unset(&mut self, start: &str) {
+        self.variables.retain(|(name, _)| !name.starts_with(start));
+    }
+
     pub(crate) fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }

@@ -34,6 +34,21 @@ find_tool() {
     fi
 }
 
+# start_back_ends: starts PostgreSQL and SeaweedFS with `tool`, which `find_tool back-ends` has set. Sets `dir` to a new
+# folder, and `servers` to a script in it that exports their variables. This shell's exit stops them and removes the folder.
+start_back_ends() {
+    dir=$(mktemp -d "${TMPDIR:-/tmp}/back-ends.XXXXXX")
+    servers=$dir/servers
+    "$tool" serve --minutes 90 > "$servers" &
+    servers_pid=$!
+    trap 'kill "$servers_pid"; wait; rm -rf "$dir"' EXIT
+    trap 'exit 130' INT TERM HUP
+    until grep -qs '^# The servers stop' "$servers"; do
+        kill -0 "$servers_pid"
+        sleep 0.2
+    done
+}
+
 # reserve_port VARIABLE [COUNT]: sets VARIABLE to a free port, or to the first of COUNT in a row. No other suite gets them
 # until this shell and its children have ended, so do not call it in a subshell.
 #

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import argparse
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import launch
@@ -24,8 +26,8 @@ TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
 
 
-def command(program: pathlib.Path, *words: str | pathlib.Path) -> str:
-    done = subprocess.run([program, *words], env=launch.ENVIRONMENT, capture_output=True, text=True, timeout=TIMEOUT_S)
+def command(program: pathlib.Path, *words: str | pathlib.Path, environment: Mapping[str, str] = launch.ENVIRONMENT) -> str:
+    done = subprocess.run([program, *words], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
     if done.returncode:
         raise CheckFailed(f"{program} {words[0]} ended with {done.returncode}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -145,6 +147,28 @@ class Run:
         self.opens_whole(restorer, what)
         shutil.rmtree(backup)
 
+    def through_cluster(self, old: pathlib.Path, new: pathlib.Path, servers: dict[str, str]) -> None:
+        """Begins and ends while the old broker runs."""
+        broker, single, backup = self.broker, self.broker.environment, self.broker.folder / "backup"
+        cluster = {**single, **servers, "ONCELOG_DATA_DIR": str(broker.folder / "scratch")}
+        if not is_first_release(old):
+            command(old, "backup", backup, "--admin", broker.admin_address)
+            command(new, "cluster", "adopt", backup, "--draft", environment=cluster)
+            shutil.rmtree(backup)
+        self.stop_under_load(signal.SIGTERM)
+        command(new, "cluster", "adopt", broker.data, environment=cluster)
+        shutil.rmtree(broker.data)
+        broker.environment = cluster
+        self.opens_whole(new, "old stopped, adopted, new leads")
+        self.stop_under_load(signal.SIGKILL)
+        shutil.rmtree(broker.data)
+        command(new, "cluster", "export", backup, environment=cluster)
+        restorer = new if is_first_release(old) else old
+        command(restorer, "restore", backup, broker.data)
+        broker.environment = single
+        self.opens_whole(old, "leader killed, exported, old opens")
+        shutil.rmtree(backup)
+
     def compaction(self, old: pathlib.Path, new: pathlib.Path) -> None:
         """Begins while the old broker runs."""
         table = Table(self.address, self.broker.data)
@@ -182,7 +206,7 @@ class Run:
         table.check()
         print("pass swap interrupted, old reports damage, new opens", flush=True)
 
-    def play(self, old: pathlib.Path, new: pathlib.Path, rounds: int) -> None:
+    def play(self, old: pathlib.Path, new: pathlib.Path, rounds: int, servers: dict[str, str]) -> None:
         self.broker.opens(old)
         self.create_topics()
         for _ in range(rounds):
@@ -190,15 +214,22 @@ class Run:
         if not is_first_release(old):
             self.backup(old, new, "old backs up, new restores")
             self.backup(new, old, "new backs up, old restores")
+        self.through_cluster(old, new, servers)
         self.compaction(old, new)
         self.broker.shut_down()
         print(f"pass new verifies: {command(new, 'verify', self.broker.data).splitlines()[-1]}", flush=True)
+
+
+def variables_in(script: pathlib.Path) -> dict[str, str]:
+    """Reads the lines `export NAME='VALUE'` that name a database and a bucket."""
+    return dict(word.split("=", 1) for word in shlex.split(script.read_text(), comments=True) if "=" in word)
 
 
 def main() -> int:
     words = argparse.ArgumentParser(prog="conformance/run upgrade")
     words.add_argument("--old", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--new", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
+    words.add_argument("--servers", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--rounds", type=int, default=1)
     given = words.parse_args()
     if given.rounds < 1:
@@ -207,7 +238,7 @@ def main() -> int:
     broker = Broker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
     print(f"from {given.old}", flush=True)
     try:
-        Run(broker).play(given.old.resolve(), given.new.resolve(), given.rounds)
+        Run(broker).play(given.old.resolve(), given.new.resolve(), given.rounds, variables_in(given.servers))
     except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
         print(f"upgrade FAILED: {error}; kept: {broker.folder}")
         return 1

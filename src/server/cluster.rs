@@ -143,7 +143,7 @@ pub(super) fn refuse_other_mode(config: &Config) -> Result<(), StartError> {
     match config.cluster.is_enabled {
         true if has(Path::new(META)) => Err(StartError(format!(
             "data_dir = {dir} holds the data of a single node, which cluster mode does not read: choose an empty directory, \
-             or remove cluster.database"
+             or remove cluster.database. `oncelog cluster adopt` moves the data into a cluster"
         ))),
         false if has(&Path::new(CACHE).join(META)) => Err(StartError(format!(
             "data_dir = {dir} holds the cache of a cluster: set cluster.database and cluster.bucket, or choose another \

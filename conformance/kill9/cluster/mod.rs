@@ -7,6 +7,7 @@ mod bucket;
 mod database;
 mod fixture;
 mod load;
+mod moving;
 mod node;
 mod records;
 mod relay;
@@ -59,6 +60,7 @@ const FAILURES: &[Scenario] = &[
     ("empty-database", restore::empty),
     ("old-database", restore::old),
     ("moved-database", restore::moved),
+    ("in-and-out", moving::in_and_out),
     ("silent-leader", brokers::silent_leader),
     ("cold-follower", brokers::cold_follower),
     ("failing-cache", brokers::failing_cache),

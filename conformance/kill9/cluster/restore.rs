@@ -16,7 +16,7 @@ const FORCE: &[&str] = &["cluster", "restore", "--force"];
 const DOCTOR: &[&str] = &["cluster", "doctor"];
 
 #[track_caller]
-fn assert_says(output: &str, text: &str) {
+pub(super) fn assert_says(output: &str, text: &str) {
     assert!(output.contains(text), "{text:?} is not in:\n{output}");
 }
 

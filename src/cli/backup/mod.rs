@@ -24,8 +24,10 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use crate::cli::{Credentials, size, values};
 use crate::clock::Clock;
 use crate::config::HostPort;
+use crate::engine::SortedSet;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::admin::backup::{BackupLease, BackupStart};
+use crate::store::cluster::Exported;
 use crate::store::disk::Disk;
 use crate::store::meta::accept_backup;
 use crate::store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
@@ -119,6 +121,27 @@ pub fn backup(
         clock.exact().saturating_sub(began).as_secs_f64(),
         begun.pause_ms,
     ))
+}
+
+/// Makes a backup of the files that `export` writes, and verifies it. Returns their size too. A failure leaves no backup.
+pub(in crate::cli) fn create(
+    target: &Path,
+    find_damage: FindDamage<'_>,
+    export: impl FnOnce(&dyn Disk) -> Result<Exported, String>,
+) -> Result<(Exported, u64), String> {
+    let backup_dir = BackupDir::create(target)?;
+    let exported = export(&backup_dir.disk)?;
+    let dirs: SortedSet<&str> = exported.paths.iter().filter_map(|path| Some(path.split_once('/')?.0)).collect();
+    let (release, id) = (env!("CARGO_PKG_VERSION").to_owned(), exported.cluster_id.clone());
+    let mut manifest = Manifest::new(release, id, exported.wall_ms, dirs.len());
+    for path in &exported.paths {
+        manifest.files.push(copy::describe(&backup_dir.disk, Path::new(path))?.ok_or(format!("{path} is gone"))?);
+    }
+    let damage = find_damage(backup_dir.root())?.join("\n");
+    if !damage.is_empty() {
+        return Err(format!("the cluster's files are damaged, so no backup was made:\n{damage}"));
+    }
+    backup_dir.finish(&manifest).map(|()| (exported, manifest.bytes()))
 }
 
 /// Returns the path under which this process sees the broker's data directory.

@@ -1,10 +1,12 @@
 //! `oncelog cluster`: these commands talk to the database and the bucket themselves, so they work while no broker does.
 
 mod checks;
+mod moving;
+mod progress;
 mod status;
 
-use std::cell::Cell;
 use std::io::{self, Write};
+use std::path::Path;
 
 use clap::{Args, Subcommand};
 
@@ -13,11 +15,15 @@ use super::{size, values};
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::server::BackEnds;
-use crate::store::StoreError;
-use crate::store::cluster::{RestoreRequest, Setup, leave, restore};
+use crate::store::cluster::{Progress, RestoreRequest, Setup, leave, restore};
+use crate::store::dir_lock::DirLock;
+use crate::store::names::CACHE;
 pub(in crate::cli) use checks::check;
+use moving::{Adopt, Export};
+use progress::Display;
 
-const PROGRESS_MS: i64 = 1_000;
+/// The folder of a command's cache in `data_dir` has this name and the process id.
+const CACHE_PREFIX: &str = "restore.";
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Cluster {
@@ -43,6 +49,10 @@ pub enum ClusterCommand {
         #[arg(long)]
         force: bool,
     },
+    /// Make a new cluster of a single node's data, with all offsets, ids, groups, users and ACLs
+    Adopt(Adopt),
+    /// Write a backup of the cluster, from which a single node can start
+    Export(Export),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -62,6 +72,8 @@ impl Cluster {
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
             Some(ClusterCommand::Restore(args)) => args.run(config),
             Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
+            Some(ClusterCommand::Adopt(args)) => args.run(config),
+            Some(ClusterCommand::Export(args)) => args.run(config),
             Some(ClusterCommand::Doctor) => {
                 let mut report = Report::new(out);
                 check(&config.cluster, &mut report);
@@ -76,37 +88,54 @@ fn timestamp(wall_ms: i64) -> String {
     jiff::Timestamp::from_millisecond(wall_ms).map_or_else(|_| wall_ms.to_string(), |time| format!("{time:.3}"))
 }
 
-type Step<T> = fn(&Setup, RestoreRequest, &dyn Fn(&str)) -> Result<T, StoreError>;
-
 /// The command has a cache of its own, because a halted broker may be running in the same data directory.
-fn with_cache<T>(config: &Config, args: &Restore, step: Step<T>) -> Result<T, String> {
+fn with_cache<T>(
+    config: &Config,
+    work: impl FnOnce(&Setup, &dyn Fn(Progress<'_>)) -> Result<T, String>,
+) -> Result<T, String> {
     let back_ends = BackEnds::of(&config.cluster)?;
-    let dir = config.data_dir.join(format!("restore.{}", std::process::id()));
-    std::fs::create_dir_all(&dir).map_err(|error| format!("{} cannot be created: {error}", dir.display()))?;
-    let (clock, shown) = (Clock::system(), Cell::new((0, String::new())));
-    // A stage is shown at once, and its count once a second.
-    let progress = |text: &str| {
-        let (stage, (mono_ms, before)) = (text.split(':').next().unwrap_or_default().to_owned(), shown.take());
-        let is_due = stage != before || clock.mono_ms() >= mono_ms + PROGRESS_MS;
-        is_due.then(|| drop(writeln!(io::stderr(), "{text}")));
-        shown.set((if is_due { clock.mono_ms() } else { mono_ms }, stage));
-    };
-    let request = RestoreRequest {
-        at_wall_ms: args.at,
-        force: args.force,
-        lease_ms: config.cluster.lease_ms.unsigned_abs(),
-        checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
-    };
-    let setup = back_ends.setup(config, &dir, &clock);
-    let outcome = setup.and_then(|setup| step(&setup, request, &progress).map_err(|error| error.to_string()));
-    if let Err(error) = std::fs::remove_dir_all(&dir) {
-        drop(writeln!(io::stderr(), "{} is left behind: {error}", dir.display()));
-    }
+    let dir = config.data_dir.join(format!("{CACHE_PREFIX}{}", std::process::id()));
+    let lock = std::fs::create_dir_all(&dir).and_then(|()| DirLock::take(&dir));
+    let _lock = lock.map_err(|error| {
+        format!("{} cannot be created: {error}. Name a writable directory with --data-dir", dir.display())
+    })?;
+    remove_stale_caches(&config.data_dir);
+    let (clock, display) = (Clock::system(), Display::new(Clock::system()));
+    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&setup, &|it| display.show(it)));
+    drop(display);
+    remove_cache(&dir);
     outcome
 }
 
+fn remove_cache(dir: &Path) {
+    if let Err(error) = std::fs::remove_dir_all(dir) {
+        drop(writeln!(io::stderr(), "{} is left behind: {error}", dir.display()));
+    }
+}
+
+/// A command that is killed leaves its cache, and its lock is then free. A failure here only leaves it for longer.
+fn remove_stale_caches(data_dir: &Path) {
+    let is_cache = |name: &str| name.strip_prefix(CACHE_PREFIX).is_some_and(|pid| pid.parse::<u32>().is_ok());
+    for entry in std::fs::read_dir(data_dir).into_iter().flatten().flatten() {
+        let dir = entry.path();
+        if entry.file_name().to_str().is_some_and(is_cache)
+            && dir.join(CACHE).is_dir()
+            && let Ok(_lock) = DirLock::take(&dir)
+        {
+            remove_cache(&dir);
+        }
+    }
+}
+
+fn request(config: &Config, at_wall_ms: Option<i64>, force: bool) -> RestoreRequest {
+    let (lease_ms, checkpoint_interval_ms) =
+        (config.cluster.lease_ms.unsigned_abs(), config.cluster.checkpoint_interval_ms);
+    RestoreRequest { at_wall_ms, force, lease_ms, checkpoint_interval_ms }
+}
+
 fn run_leave(config: &Config, force: bool) -> Result<String, String> {
-    let id = with_cache(config, &Restore { at: None, force }, leave)?;
+    let request = request(config, None, force);
+    let id = with_cache(config, |setup, progress| leave(setup, request, progress).map_err(|error| error.to_string()))?;
     Ok(format!(
         "Cluster {id} is halted, and the bucket has all of it. Set cluster.database to an empty database, and run `oncelog \
          cluster restore --force`.\n"
@@ -115,7 +144,9 @@ fn run_leave(config: &Config, force: bool) -> Result<String, String> {
 
 impl Restore {
     fn run(&self, config: &Config) -> Result<String, String> {
-        let restored = with_cache(config, self, restore)?;
+        let request = request(config, self.at, self.force);
+        let restored =
+            with_cache(config, |setup, progress| restore(setup, request, progress).map_err(|error| error.to_string()))?;
         let extent = match restored.has_journal {
             true => "with all that the database still had".to_owned(),
             false => format!("as of {}", timestamp(restored.wall_ms)),

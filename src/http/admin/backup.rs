@@ -205,7 +205,7 @@ fn backup_error(why: BackupRefusal) -> ApiError {
         ),
         BackupRefusal::Unreadable(why) => ApiError::unavailable(format!("{why}; a backup would lack this partition")),
         BackupRefusal::Cluster => ApiError::conflict(
-            "a broker in cluster mode has no files to copy: the checkpoints in its bucket are the backup, and `oncelog cluster restore` starts from one",
+            "a broker in cluster mode has no files to copy: the checkpoints in its bucket are the backup, and `oncelog cluster export` writes an ordinary one",
         ),
         BackupRefusal::Stopping => ApiError::unavailable(SHUTTING_DOWN),
     }

@@ -104,7 +104,7 @@ impl Console {
             "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
             "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
-            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership)),
+            "cluster": self.broker.leadership().map(back_ends),
         }))
     }
 

@@ -46,6 +46,23 @@ impl Bucket {
         format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
     }
 
+    fn draft_name(&self) -> String {
+        format!("{}/draft", self.id)
+    }
+
+    /// Whether the checkpoints are those of an adoption that is not final. This holds whatever database is used.
+    pub(super) fn is_draft(&self) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.draft_name(), None)?.is_some())
+    }
+
+    pub(super) fn mark_draft(&self) -> Result<(), Unavailable> {
+        self.objects.put(&self.draft_name(), Bytes::from_static(b"An adoption is not final yet.\n"))
+    }
+
+    pub(super) fn end_draft(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.draft_name()])
+    }
+
     /// Loads the newest of `positions` for which neither the manifest nor `load` finds damage, or reports the damage of the
     /// newest.
     pub(super) fn newest_whole<T>(

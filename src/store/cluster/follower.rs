@@ -10,7 +10,7 @@ use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
 use super::format::{Entry, FORMAT, Group, is_damage};
 use super::manifest::Manifest;
-use super::members::announce;
+use super::members::{announce, halted_advice};
 use super::mirror::Mirror;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
@@ -65,6 +65,9 @@ impl Follower {
         let newest = positions.last().copied();
         let at = newest.unwrap_or_default();
         if !journal.contains(at)? {
+            if let Some(reason) = journal.identity()?.and_then(|identity| identity.halted) {
+                return Err(StoreError::Busy(halted_advice(&reason)));
+            }
             return Err(StoreError::Busy(match newest {
                 None => WRONG_BUCKET.to_owned(),
                 Some(at) => format!(
@@ -112,6 +115,15 @@ impl Follower {
     /// The last group that is applied.
     pub fn position(&self) -> Position {
         self.chain.confirmed
+    }
+
+    pub(super) fn last_read(&self) -> Position {
+        self.chain.end()
+    }
+
+    /// Returns the state with all groups that were read, although a fail-over can still lose the last of them.
+    pub(super) fn into_last_read(mut self) -> Result<Arc<Mirror>, StoreError> {
+        self.apply_up_to(i64::MAX).map(|()| self.mirror)
     }
 
     /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.

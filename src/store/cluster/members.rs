@@ -7,6 +7,8 @@ use crate::engine::fields::{Reader, Writer};
 const VERSION: u8 = 1;
 /// The reason for the halt in a database that the cluster has moved out of.
 pub(super) const LEFT: &str = "it has left this database";
+/// The reason for the halt of a cluster whose adoption is not final.
+pub(super) const DRAFT: &str = "it is the draft of an adoption";
 
 /// Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,6 +52,10 @@ pub fn advises_restore(why: &str) -> bool {
 
 /// Tells an operator what to do about a halt.
 pub fn halted_advice(reason: &str) -> String {
-    let advice = if reason == LEFT { "Set cluster.database to the new one" } else { "Run `oncelog cluster restore`" };
+    let advice = match reason {
+        LEFT => "Set cluster.database to the new one",
+        DRAFT => "Stop the single node, and run `oncelog cluster adopt` on its directory without --draft",
+        _ => "Run `oncelog cluster restore`",
+    };
     format!("the cluster is halted, because {reason}. {advice}")
 }

@@ -12,9 +12,11 @@
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
 //! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
+//! | `adopt`, `export` | Moving a single node's files in and out |
 //!
-//! Nothing here starts a thread, except for parallel uploads. `runtime/cluster` says when each step is due.
+//! Nothing here starts a thread, except for parallel transfers. `runtime/cluster` says when each step is due.
 
+mod adopt;
 pub mod backend;
 mod bucket;
 mod cache;
@@ -24,6 +26,7 @@ mod directory;
 mod disk;
 mod downloads;
 mod eviction;
+mod export;
 mod follower;
 mod format;
 mod garbage;
@@ -41,10 +44,12 @@ mod writer;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use adopt::{Adopted, Adoption, adopt};
 pub use bucket::{Bucket, BucketUsage};
 pub use chain::REPAIR_MS;
 pub use checkpoint::{Checkpoint, Finished};
 pub use disk::ClusterDisk;
+pub use export::{Exported, export};
 pub use follower::{Claimed, Follower, Polled};
 pub use format::{FORMAT, Retained};
 pub use garbage::Collected;
@@ -65,6 +70,18 @@ pub trait Timing: Send + Sync {
     fn now(&self) -> Now;
     /// Waits before a retry.
     fn pause(&self, ms: u64);
+}
+
+/// How far a command has come.
+#[derive(Debug, Clone, Copy)]
+pub enum Progress<'a> {
+    /// What it is doing, perhaps with a count after a colon.
+    Stage(&'a str),
+    Bytes {
+        doing: &'a str,
+        done: u64,
+        total: u64,
+    },
 }
 
 /// Opens another connection to the database.

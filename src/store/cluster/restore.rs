@@ -12,12 +12,12 @@ use super::follower::{Claimed, Follower, first_row};
 use super::format::{ObjectName, Retained, is_damage};
 use super::garbage::KEEP_ALL;
 use super::manifest::Manifest;
-use super::members::{LEFT, halted_advice};
-use super::{Limits, Setup};
+use super::members::{DRAFT, LEFT, halted_advice};
+use super::{Limits, Progress, Setup};
 use crate::store::StoreError;
 
 /// No old process can be this many groups ahead of what the database and the bucket show.
-const LEAP: i64 = 1 << 32;
+pub(super) const LEAP: i64 = 1 << 32;
 /// A busy cluster takes a checkpoint each minute, so a younger one suggests that it is running on another database.
 const QUIET_MS: i64 = 120_000;
 
@@ -45,20 +45,28 @@ pub struct Restored {
     pub missing_objects: usize,
 }
 
-fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
+pub(super) fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
     Err(StoreError::Busy(why.into()))
 }
 
 /// Reports each stage to `progress`. A restore that fails leaves the cluster as it was or halted, and can be repeated.
-pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<Restored, StoreError> {
+pub fn restore(
+    setup: &Setup,
+    request: RestoreRequest,
+    progress: &dyn Fn(Progress<'_>),
+) -> Result<Restored, StoreError> {
     let mut journal = (setup.connect)();
-    if halt_of(&mut *journal)?.is_some_and(|reason| reason == LEFT) && !request.force {
-        return refused(
-            "the cluster has left this database: set cluster.database to the new one, or add --force if it never ran there",
-        );
+    match halt_of(&mut *journal)?.as_deref() {
+        Some(DRAFT) => return refused(halted_advice(DRAFT)),
+        Some(LEFT) if !request.force => {
+            return refused(
+                "the cluster has left this database: set cluster.database to the new one, or add --force if it never ran there",
+            );
+        }
+        Some(_) | None => {}
     }
     let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
-    progress("checking that the bucket has all objects");
+    progress(Progress::Stage("checking that the bucket has all objects"));
     let mut choice = choose(&bucket, request)?;
     let mut is_continued = last.is_some() && choice.is_continued_by(&mut *journal)?;
     if !is_continued && !request.force {
@@ -84,7 +92,7 @@ pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) 
         (setup.timing.now().wall_ms.max(newest.wall_ms + 1), ObjectName { claim: at.number, ..ObjectName::default() });
     checkpoints.push(Retained { at, wall_ms, floor, is_root: true });
     manifest.checkpoints = checkpoints;
-    progress("writing the new journal");
+    progress(Progress::Stage("writing the new journal"));
     bucket.put_manifest(at, &manifest)?;
     journal.recreate(bucket.id(), &first_row(at, wall_ms))?;
     Ok(Restored {
@@ -99,13 +107,13 @@ pub fn restore(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) 
 
 /// Halts the cluster, and moves all that its database has to the bucket. A forced restore into another database then loses
 /// nothing, and no broker can go on with this one. Returns the cluster's id.
-pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(&str)) -> Result<String, StoreError> {
+pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<'_>)) -> Result<String, StoreError> {
     let mut journal = (setup.connect)();
     if let Some(reason) = halt_of(&mut *journal)?.filter(|reason| reason != LEFT) {
         return refused(halted_advice(&reason));
     }
     let (bucket, last) = find_idle_cluster(setup, &mut *journal, request.lease_ms, progress)?;
-    progress("checking that the bucket has all objects");
+    progress(Progress::Stage("checking that the bucket has all objects"));
     let choice = choose(&bucket, request)?;
     if last.is_none() || !choice.is_continued_by(&mut *journal)? {
         return refused("this database does not continue the bucket's newest checkpoint: check cluster.database");
@@ -118,13 +126,13 @@ fn halt_of(journal: &mut dyn SharedJournal) -> Result<Option<String>, StoreError
     Ok(journal.identity()?.and_then(|identity| identity.halted))
 }
 
-struct Choice {
+pub(super) struct Choice {
     checkpoints: Vec<Retained>,
     /// The position of the newest manifest, and the newest checkpoint from which a broker can start.
     highest: Position,
     newest: Retained,
-    chosen: Retained,
-    manifest: Manifest,
+    pub(super) chosen: Retained,
+    pub(super) manifest: Manifest,
     usage: BucketUsage,
 }
 
@@ -140,7 +148,10 @@ fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, Stor
     Ok(manifest)
 }
 
-fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError> {
+pub(super) fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice, StoreError> {
+    if bucket.is_draft()? {
+        return refused(halted_advice(DRAFT));
+    }
     let positions = bucket.manifests()?;
     let whole = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;
     let checkpoints = whole.map(|manifest| manifest.checkpoints).unwrap_or_default();
@@ -186,7 +197,7 @@ fn find_idle_cluster(
     setup: &Setup,
     journal: &mut dyn SharedJournal,
     lease_ms: u64,
-    progress: &dyn Fn(&str),
+    progress: &dyn Fn(Progress<'_>),
 ) -> Result<(Bucket, Option<i64>), StoreError> {
     let (folders, identity) = (setup.objects.folders()?, journal.identity()?);
     let id = match (&identity, folders.as_slice()) {
@@ -206,7 +217,7 @@ fn find_idle_cluster(
     if identity.is_none() {
         return Ok((bucket, None));
     }
-    progress("checking that no broker leads");
+    progress(Progress::Stage("checking that no broker leads"));
     let last = journal.bounds()?.last;
     setup.timing.pause(lease_ms);
     if journal.bounds()?.last != last {
@@ -216,12 +227,12 @@ fn find_idle_cluster(
 }
 
 /// Leads for one checkpoint, which moves the groups after the newest one to the bucket.
-fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(&str)) -> Result<(), StoreError> {
+fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(), StoreError> {
     // The command's settings may differ from the brokers', so it drops no checkpoint.
     let setup = Setup { limits: Limits { history_ms: KEEP_ALL, ..setup.limits }, ..setup.clone() };
     let mut follower = Box::new(Follower::start(&setup)?);
     while follower.poll()?.groups > 0 {
-        progress(&format!("reading the journal: group {}", follower.position().number));
+        progress(Progress::Stage(&format!("reading the journal: group {}", follower.position().number)));
     }
     let writer = match follower.claim()? {
         Claimed::Won(writer) => writer,
@@ -231,7 +242,7 @@ fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(&str)) -> Result<(), Stor
     };
     let mut checkpoint = Checkpoint::begin(&writer)?;
     while checkpoint.step(&writer)?.is_none() {
-        progress(&format!("uploading the journal's records: {} objects left", checkpoint.remaining()));
+        progress(Progress::Stage(&format!("uploading the journal's records: {} objects left", checkpoint.remaining())));
     }
     Ok(())
 }

@@ -8,10 +8,10 @@ use std::path::Path;
 use rusqlite::{Connection, OptionalExtension};
 
 use super::boot::{create_tables, open_file, ranges};
-use super::checksum::Checksum;
+use super::checksum::{Checksum, unreadable};
 use super::load::Tables;
 use super::redo::{self, KnownRows};
-use super::{access, quotas, schema, subscriptions};
+use super::{accept_copy, access, quotas, schema, subscriptions};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
@@ -57,10 +57,28 @@ fn connect(root: &Path) -> Result<Connection, StoreError> {
 impl Replica {
     /// Creates the replica of an empty cluster in `root`.
     pub fn create(root: &Path) -> Result<Self, StoreError> {
-        let (mut db, mut checksum) = (connect(root)?, Checksum::default());
-        schema::migrate(&mut db, 0).map_err(broken)?;
+        Self::complete(connect(root)?, 0, "")
+    }
+
+    /// Turns the copy of a single node's `meta.db` in `root` into a replica, and returns its cluster id. No journal may
+    /// hold commits that the copy lacks.
+    pub fn adopt(root: &Path) -> Result<String, StoreError> {
+        accept_copy(root)?;
+        // Leaving the write-ahead log's mode moves all its commits into the file.
+        let db = connect(root)?;
+        let migrated = schema::check(&db)?;
+        Checksum::verify(&db)?;
+        let id = db.query_row("SELECT cluster FROM boot", [], |row| row.get(0)).map_err(unreadable)?;
+        // A cluster's files are always as a crash leaves them, and an export of them is no copy of a running broker.
+        Self::complete(db, migrated, "UPDATE boot SET clean = 0; DROP TABLE IF EXISTS birth").map(|_| id)
+    }
+
+    /// Creates all tables that a commit can change.
+    fn complete(mut db: Connection, migrated: usize, changes: &str) -> Result<Self, StoreError> {
+        let mut checksum = Checksum::default();
+        schema::migrate(&mut db, migrated).map_err(broken)?;
         let created = create_tables(&db).and_then(|()| {
-            [access::TABLES, quotas::TABLE, subscriptions::TABLE]
+            [access::TABLES, quotas::TABLE, subscriptions::TABLE, changes]
                 .into_iter()
                 .try_for_each(|it| db.execute_batch(it))?;
             checksum.recompute(&db)?;

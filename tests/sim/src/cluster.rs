@@ -7,6 +7,7 @@
 pub mod answers;
 pub mod files;
 pub mod losses;
+mod moving;
 mod process;
 pub mod schedule;
 

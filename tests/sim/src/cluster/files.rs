@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{Cluster, Did, Rates};
+use super::{Cluster, Did, Rates, moving};
 use crate::dice::Dice;
 use crate::engine::Now;
 use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
@@ -51,6 +51,7 @@ struct Model {
     /// The state at each cut, by its time.
     cuts: BTreeMap<i64, State>,
     retained: Vec<i64>,
+    exported: Option<moving::Files>,
 }
 
 /// Runs one seed, and panics on a violation. Returns the number of checkpoints that it has restored and compared.
@@ -64,7 +65,8 @@ pub fn run(seed: u64) -> usize {
     let (writer, _) = cluster.take_over();
     let (disk, rows) = (ClusterDisk::new(Arc::clone(&writer)), ClusterRows::open(&writer).unwrap().0);
     let (written, sent, cuts, retained) = (BTreeMap::new(), vec![State::default()], BTreeMap::new(), Vec::new());
-    let mut model = Model { cluster, dice, now: Now::default(), writer, disk, rows, written, sent, cuts, retained };
+    let mut model =
+        Model { cluster, dice, now: Now::default(), writer, disk, rows, written, sent, cuts, retained, exported: None };
     let (mut restored, take_overs) = (0, model.dice.pick(&[60, 200, 600]));
     for _ in 0..STEPS {
         model.tick();
@@ -72,6 +74,10 @@ pub fn run(seed: u64) -> usize {
             0..=3 => model.step_cluster().map(|count| restored += count),
             4 if model.dice.once_in(3) => {
                 model.writer.confirm().map(|()| drop(model.sent.drain(..model.sent.len() - 1)))
+            }
+            5 if seed % 4 == 1 && model.dice.once_in(30) => {
+                model.move_out_and_in();
+                Ok(())
             }
             _ => model.change(),
         };
@@ -136,6 +142,17 @@ impl Model {
         let mut alone = self.cluster.fork_bucket();
         alone.restore(Some(wall_ms)).unwrap();
         state_of(&alone.take_over().0)
+    }
+
+    /// Exports the cluster while its leader runs, and adopts the result, often over a draft of an earlier export.
+    fn move_out_and_in(&mut self) {
+        let Some(exported) = moving::export(&mut self.cluster) else { return };
+        let draft = self.exported.replace(exported.clone()).filter(|_| !self.dice.once_in(3));
+        let found = state_of(&moving::adopt(self.dice.draw(), draft.as_ref(), &exported));
+        // A directory without files is left out.
+        let with_dirs = |sent: &State| State { dirs: sent.dirs.clone(), ..found.clone() };
+        let is_sent = self.sent.iter().any(|sent| self.is_sent(&with_dirs(sent)));
+        assert!(is_sent, "an export has a state that was never sent, or is older than the last confirm: {found:?}");
     }
 
     fn is_sent(&self, found: &State) -> bool {

@@ -1,0 +1,137 @@
+//! `oncelog cluster adopt` and `export` move a single node's data into a cluster, and out of one.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use super::{timestamp, with_cache};
+use crate::cli::{backup, size, values, verify};
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::store::cluster::{Adoption, Progress, adopt, export};
+use crate::store::dir_lock::{self, DirLock};
+use crate::store::disk::Disk;
+use crate::store::journal::is_kept_file;
+use crate::store::log::is_partition;
+use crate::store::meta::Replica;
+use crate::store::names::{META, META_WAL, partition_file};
+use crate::store::os_disk::OsDisk;
+use crate::store::unfinished::refuse_unfinished_restore;
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Adopt {
+    /// The data directory of a single node that was shut down cleanly, or a backup; it is only read
+    #[arg(value_name = "DIR")]
+    pub dir: PathBuf,
+    /// Leave the cluster halted, so that a later adoption uploads only what has changed
+    #[arg(long)]
+    pub draft: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Export {
+    /// The directory to write the backup to; it must be empty or not exist
+    #[arg(value_name = "TARGET")]
+    pub target: PathBuf,
+    /// Export the last checkpoint up to TIME, such as 2026-03-01T12:00:00Z, instead of the present
+    #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
+    pub at: Option<i64>,
+}
+
+impl Adopt {
+    pub(super) fn run(&self, config: &Config) -> Result<String, String> {
+        let (root, label) = (self.dir.as_path(), self.dir.display());
+        let failed = |error: io::Error| format!("{label}: {error}");
+        verify::check_access(root).map_err(|error| error.to_string())?;
+        let scratch = std::path::absolute(&config.data_dir).map_err(failed)?;
+        if scratch.canonicalize().unwrap_or(scratch).starts_with(root.canonicalize().map_err(failed)?) {
+            return Err(format!("data_dir is in {label}, which is only read: name another directory with --data-dir"));
+        }
+        let _lock = DirLock::take_shared(root).map_err(|error| match error.kind() == io::ErrorKind::WouldBlock {
+            true => format!("{label} is in use by {}: stop it first, or adopt a backup", dir_lock::holder(root)),
+            false => failed(error),
+        })?;
+        let disk = OsDisk::read_only(root).map_err(failed)?;
+        let paths = partition_files(&disk, root).map_err(failed)?;
+        let (id, adopted) = with_cache(config, |setup, progress| {
+            progress(Progress::Stage("verifying the files"));
+            check_source(&disk, root)?;
+            for name in [META, META_WAL].into_iter().filter(|name| root.join(name).exists()) {
+                // A copy of the file's mode could be read-only.
+                let mut copy = std::fs::File::create_new(setup.cache_root.join(name)).map_err(failed)?;
+                std::fs::File::open(root.join(name))
+                    .and_then(|mut from| io::copy(&mut from, &mut copy))
+                    .map_err(failed)?;
+            }
+            let id = Replica::adopt(&setup.cache_root).map_err(|error| error.to_string())?;
+            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft };
+            let adopted = adopt(setup, &adoption, progress).map_err(|error| error.to_string())?;
+            Ok((id, adopted))
+        })?;
+        let (bytes, uploaded) = (size::decimal(adopted.bytes), size::decimal(adopted.bytes - adopted.reused_bytes));
+        let next = match self.draft {
+            true => {
+                "It is a draft, which no broker serves. Stop the single node, and adopt its directory without --draft."
+            }
+            false if backup::is_backup(root) => {
+                "It lacks all that the single node has stored since that backup. If that is intended, start its brokers."
+            }
+            false => "Start its brokers on an empty data_dir, and do not start the single node again.",
+        };
+        Ok(format!("Adopted {label} as cluster {id}: {bytes}, of which {uploaded} had to be uploaded. {next}\n"))
+    }
+}
+
+/// Only the files themselves are uploaded, so they must be sound and no journal may have more than they do.
+fn check_source(disk: &OsDisk, root: &Path) -> Result<(), String> {
+    let label = root.display();
+    refuse_unfinished_restore(root)?;
+    let found = verify::inspect_meta(root, disk, &Clock::system()).map_err(|error| error.to_string())?;
+    let is_backup = backup::is_backup(root) && !found.started;
+    let damaged = |damage: Vec<String>, advice: &str| match damage.is_empty() {
+        true => Ok(()),
+        false => Err(format!("{label} is damaged, so {advice}:\n{}", damage.join("\n"))),
+    };
+    if is_backup {
+        damaged(backup::differences(disk, root)?.into_iter().flatten().collect(), "take another backup")?;
+    }
+    let names = disk.list(Path::new("")).map_err(|error| format!("{label}: {error}"))?;
+    if let Some(why) = found.refused {
+        return Err(why);
+    }
+    if !is_backup && !found.boot.clean || names.iter().any(|name| is_kept_file(name)) {
+        return Err(format!(
+            "{label} needs a recovery: start a single node on it and stop it with SIGTERM, or adopt a backup"
+        ));
+    }
+    damaged(verify::damage_in(root)?, "run `oncelog repair` first")
+}
+
+fn partition_files(disk: &OsDisk, root: &Path) -> io::Result<Vec<String>> {
+    let mut paths = Vec::new();
+    for dir in disk.list(Path::new(""))?.into_iter().filter(|name| is_partition(name) && root.join(name).is_dir()) {
+        let names = disk.list(Path::new(&dir))?.into_iter().filter(|name| partition_file(name).is_some());
+        paths.extend(names.map(|name| format!("{dir}/{name}")));
+    }
+    Ok(paths)
+}
+
+impl Export {
+    pub(super) fn run(&self, config: &Config) -> Result<String, String> {
+        let (exported, bytes) = with_cache(config, |setup, progress| {
+            backup::create(&self.target, &verify::damage_in, |to| {
+                let exported = export(setup, self.at, to, progress).map_err(|error| error.to_string())?;
+                progress(Progress::Stage("verifying the files"));
+                Ok(exported)
+            })
+        })?;
+        Ok(format!(
+            "{}: {} of cluster {} as of {}. It is an ordinary backup, which `oncelog restore` makes a single node's data.\n",
+            self.target.display(),
+            size::decimal(bytes),
+            exported.cluster_id,
+            timestamp(exported.wall_ms),
+        ))
+    }
+}

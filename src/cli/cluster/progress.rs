@@ -1,0 +1,74 @@
+//! Shows how far a long command has come, on standard error.
+
+use std::cell::Cell;
+use std::io::{self, IsTerminal, Write};
+
+use crate::cli::size;
+use crate::clock::Clock;
+use crate::store::cluster::Progress;
+
+const LINE_MS: i64 = 1_000;
+const BAR_MS: i64 = 100;
+const BAR_WIDTH: u64 = 30;
+
+/// A stage is shown at once, and its count now and then. A terminal gets a bar that is drawn over, and a log gets lines.
+pub(super) struct Display {
+    clock: Clock,
+    is_terminal: bool,
+    /// The last stage that was shown, and when.
+    shown: Cell<(String, i64)>,
+    has_open_line: Cell<bool>,
+}
+
+impl Display {
+    pub(super) fn new(clock: Clock) -> Self {
+        Self { clock, is_terminal: io::stderr().is_terminal(), shown: Cell::default(), has_open_line: Cell::new(false) }
+    }
+
+    pub(super) fn show(&self, progress: Progress<'_>) {
+        let (text, is_bar, is_last) = match progress {
+            Progress::Stage(text) => (text.to_owned(), false, false),
+            Progress::Bytes { doing, done, total } => {
+                (share(doing, (done, total), self.is_terminal), self.is_terminal, done == total)
+            }
+        };
+        let (stage, (before, mono_ms)) = (text.split(':').next().unwrap_or_default().to_owned(), self.shown.take());
+        let is_new = stage != before;
+        let is_due = is_new || is_last || self.clock.mono_ms() >= mono_ms + if is_bar { BAR_MS } else { LINE_MS };
+        self.shown.set((stage, if is_due { self.clock.mono_ms() } else { mono_ms }));
+        if is_due {
+            is_new.then(|| self.end_line());
+            self.has_open_line.set(is_bar);
+            drop(if is_bar { write!(io::stderr(), "\r{text}\x1b[K") } else { writeln!(io::stderr(), "{text}") });
+        }
+    }
+
+    fn end_line(&self) {
+        self.has_open_line.take().then(|| drop(writeln!(io::stderr())));
+    }
+}
+
+impl Drop for Display {
+    fn drop(&mut self) {
+        self.end_line();
+    }
+}
+
+fn share(doing: &str, (done, total): (u64, u64), with_bar: bool) -> String {
+    let of = |whole: u64| done.saturating_mul(whole).checked_div(total).unwrap_or(whole);
+    let cells = || (0..BAR_WIDTH).map(|cell| if cell < of(BAR_WIDTH) { '#' } else { '-' }).collect::<String>();
+    let bar = if with_bar { format!("[{}] ", cells()) } else { String::new() };
+    format!("{doing}: {bar}{} % of {}", of(100), size::decimal(total))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::share;
+
+    #[test]
+    fn a_share_is_shown_with_and_without_a_bar() {
+        assert_eq!(share("uploading", (500, 2_000), false), "uploading: 25 % of 2.0 kB");
+        assert_eq!(share("uploading", (0, 0), false), "uploading: 100 % of 0 bytes");
+        assert_eq!(share("up", (1, 3), true), "up: [##########--------------------] 33 % of 3 bytes");
+    }
+}
