@@ -328,6 +328,10 @@ fn topics_are_deleted_while_their_segments_go() {
         assert_eq!(client.delete_topic("t"), 0);
     }
     drop(client);
+    // A leader stops as in a crash, and a startup that knows no topic at all keeps the directories that it finds.
+    if crate::cluster::is_mode_of_this_test() {
+        until("the last deletion", || names(&broker, "", "").iter().all(|name| !name.starts_with("t-")));
+    }
     broker.stop();
     broker.start_again(|_| {});
     assert!(!broker.is_broken());
