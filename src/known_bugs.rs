@@ -117,6 +117,16 @@ pub enum Bug {
     HaltedDuringRepair,
     /// A broker whose database was replaced compares its groups with the journal of the new cluster.
     ResyncWithAnotherCluster,
+    /// A newer release raises the format as soon as it leads.
+    ClaimInOwnFormat,
+    /// The format is raised although a member lacks the new one.
+    UpgradedWithoutAllMembers,
+    /// A follower does not open a log again after its chunks were evicted or replaced.
+    WarmedOnlyOnce,
+    /// A change of credentials is answered before a silent member's lease has passed.
+    SilentMemberNotAwaited,
+    /// A follower renews its lease although it has not read to the journal's end.
+    LeaseRenewedWhileBehind,
 }
 
 /// The bugs that random seeds must find, each with its name on the command line.
@@ -199,6 +209,15 @@ pub const OF_CLUSTER_LOSSES: [(Bug, &str); 3] = [
     (Bug::HaltedBeforeRepair, "halted-before-repair"),
     (Bug::HaltedDuringRepair, "halted-during-repair"),
     (Bug::ResyncWithAnotherCluster, "resync-with-another-cluster"),
+];
+
+/// The bugs in how the members of a cluster work together.
+pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 5] = [
+    (Bug::ClaimInOwnFormat, "claim-in-own-format"),
+    (Bug::UpgradedWithoutAllMembers, "upgraded-without-all-members"),
+    (Bug::WarmedOnlyOnce, "warmed-only-once"),
+    (Bug::SilentMemberNotAwaited, "silent-member-not-awaited"),
+    (Bug::LeaseRenewedWhileBehind, "lease-renewed-while-behind"),
 ];
 
 /// Whether the bug is enabled, which it never is outside the simulator.

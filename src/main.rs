@@ -130,7 +130,7 @@ fn run() -> Result<(), Failure> {
             let cluster = load(&flags).map(|loaded| loaded.config.cluster);
             Ok(doctor::run(&args, cluster.as_ref(), &mut io::stdout())?)
         }
-        Command::Cluster(args) => Ok(args.run(&load(&flags)?.config, &mut io::stdout())?),
+        Command::Cluster(args) => run_cluster(&args, &flags),
         Command::Demo(args) => Ok(demo::run(&args, &mut io::stdout())?),
         Command::Verify(args) => Ok(verify::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
         Command::Repair(args) => Ok(repair::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
@@ -143,6 +143,12 @@ fn run() -> Result<(), Failure> {
 /// Returns the directory that the command names, or else the configured one.
 fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError> {
     named.map_or_else(|| Ok(load(flags)?.config.data_dir), |dir| Ok(dir.to_path_buf()))
+}
+
+fn run_cluster(args: &cli::cluster::Cluster, flags: &Flags) -> Result<(), Failure> {
+    let Some((via, run)) = args.via_admin() else { return Ok(args.run(&load(flags)?.config, &mut io::stdout())?) };
+    let (admin, operator) = admin(via.admin.as_ref(), &via.credentials, flags)?;
+    print(run(&admin, &operator))
 }
 
 fn back_up(args: &backup::Backup, flags: &Flags) -> Result<(), Failure> {

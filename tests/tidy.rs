@@ -100,6 +100,12 @@ const LAYERS: &[Layer] = &[
         ],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
+    // It stands before both ports, and forwards their requests through a tunnel.
+    Layer {
+        part: "http/member",
+        may_use: &["http", "http/admin", "http/console", "net", "auth", "runtime", "config"],
+        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
+    },
     // A debug build reads the pages from the source tree.
     Layer {
         part: "http/console/files",
@@ -111,6 +117,7 @@ const LAYERS: &[Layer] = &[
         may_use: &[
             "http/admin",
             "http/console",
+            "http/member",
             "net",
             "api",
             "auth",
@@ -164,6 +171,8 @@ const LAYERS: &[Layer] = &[
             "cli/verify",
             "cli",
             "server",
+            "http",
+            "http/admin",
             "postgres",
             "store",
             "clock",

@@ -8,6 +8,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::features::{Feature, features};
 use crate::config::{Config, OfferIds};
 use crate::engine::Refusal;
+use crate::engine::access::Access;
 use crate::wire::Api;
 use crate::wire::apis::Offer;
 
@@ -38,16 +39,25 @@ pub fn offer(config: &Config, software: &str) -> Offer {
 }
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let refused = |refusal| Codes::new(ctx, call).of(Some(refusal));
+    respond(call, &ctx.config, (&ctx.broker.access(), ctx.broker.identity().incarnation), &refused)
+}
+
+/// This needs no broker, so a follower answers too. `code_of` returns the code of a refusal.
+pub(super) fn respond(
+    call: &Call,
+    config: &Config,
+    (access, incarnation): (&Access, i32),
+    code_of: &dyn Fn(Refusal) -> i16,
+) -> HandlerResult {
     let request: ApiVersionsRequest = call.decode()?;
     let named = is_software_name(&request.client_software_name) && is_software_name(&request.client_software_version);
     if call.version >= NAMES_SOFTWARE_SINCE && !named {
-        let mut codes = Codes::new(ctx, call);
-        let code = codes.of(Some(Refusal::InvalidRequest));
-        return call.encode(&ApiVersionsResponse::default().with_error_code(code));
+        return call.encode(&ApiVersionsResponse::default().with_error_code(code_of(Refusal::InvalidRequest)));
     }
     let mut response =
-        ApiVersionsResponse::default().with_api_keys(offered(offer(&ctx.config, &request.client_software_name)));
-    if ctx.broker.access().subscriptions.is_empty() {
+        ApiVersionsResponse::default().with_api_keys(offered(offer(config, &request.client_software_name)));
+    if access.subscriptions.is_empty() {
         // A client that sees these APIs keeps polling for a subscription (V-124).
         response.api_keys.retain(|row| !Api::from_key(row.api_key).is_some_and(Api::is_telemetry));
     }
@@ -60,8 +70,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         .software
         .get_or_init(|| (kept(&request.client_software_name), kept(&request.client_software_version)));
     // Feature levels change only across a restart.
-    let epoch = i64::from(ctx.broker.identity().incarnation);
-    let features = features(&ctx.config);
+    let epoch = i64::from(incarnation);
+    let features = features(config);
     let response = response
         .with_supported_features(supported(&features, call.version))
         .with_finalized_features(finalized(&features));

@@ -18,9 +18,6 @@ mod tests;
 /// The first version whose response has the settings, partition count and replication factor (M-226).
 const SETTINGS_SINCE: i16 = 5;
 
-/// A single node always reports this factor, whichever was requested (M-230).
-const REPLICATION_FACTOR: i16 = 1;
-
 /// The request's timeout is ignored, because the topics exist before the response is sent (M-228).
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: CreateTopicsRequest = call.decode()?;
@@ -38,11 +35,14 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let hides_settings = |name: &str| {
         call.version >= SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
     };
+    // Every broker counts as a replica, whichever factor was requested (M-230).
+    let replicas = i16::try_from(super::nodes::ids(ctx, call).len()).unwrap_or(i16::MAX);
     let topics = results.into_iter().chain(denied).map(|(name, result)| match result {
         Ok(created) if hides_settings(&name) => {
             bare(&created).with_topic_config_error_code(call.code(Refusal::TopicAuthorizationFailed))
         }
-        Ok(created) => success(created, given.get(&name).map_or(&[], Vec::as_slice), ctx.broker.defaults()),
+        Ok(created) => success(created, given.get(&name).map_or(&[], Vec::as_slice), ctx.broker.defaults())
+            .with_replication_factor(replicas),
         // A valid name is refused only for a collision, and that message names the other topic.
         Err((Refusal::InvalidTopic, _)) if !rights.are_unrestricted() && check_name(&name).is_ok() => {
             let message = format!("Topic '{name}' collides with another: the names differ only in '.' and '_'.");
@@ -101,10 +101,7 @@ fn given(specs: &[CreateTopic]) -> SortedMap<String, RequestedConfigs> {
 fn success(created: CreatedTopic, given: &[(String, Option<String>)], defaults: &Defaults) -> CreatableTopicResult {
     let settings = TopicSettings::of(given, &defaults.levels).unwrap_or_default();
     let configs = settings.describe(None, defaults).into_iter().map(config).collect();
-    bare(&created)
-        .with_num_partitions(created.partitions)
-        .with_replication_factor(REPLICATION_FACTOR)
-        .with_configs(Some(configs))
+    bare(&created).with_num_partitions(created.partitions).with_configs(Some(configs))
 }
 
 /// A created topic without its counts and settings.

@@ -1,10 +1,11 @@
-//! DescribeCluster (60) reports the single broker.
+//! DescribeCluster (60) reports the brokers.
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::nodes::{self, Node};
 use crate::engine::Refusal;
 
 /// The response has the advertised address of the listener that received the request (M-218).
@@ -17,15 +18,13 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         return call.encode(&DescribeClusterResponse::default().with_error_code(code).with_error_message(message));
     }
     let identity = ctx.broker.identity();
-    let (host, port) = ctx.address_for(&call.peer.listener);
-    let broker = DescribeClusterBroker::default()
-        .with_broker_id(BrokerId(identity.node_id))
-        .with_host(StrBytes::from_string(host.to_owned()))
-        .with_port(i32::from(port));
+    let broker = |Node { id, host, port, rack }| {
+        DescribeClusterBroker::default().with_broker_id(id).with_host(host).with_port(port.into()).with_rack(rack)
+    };
     let mut response = DescribeClusterResponse::default()
         .with_cluster_id(StrBytes::from_string(identity.cluster_id.clone()))
         .with_controller_id(BrokerId(identity.node_id))
-        .with_brokers(vec![broker]);
+        .with_brokers(nodes::all(ctx, call).into_iter().map(broker).collect());
     if request.include_cluster_authorized_operations {
         response.cluster_authorized_operations = call.rights(ctx).cluster_operations();
     }

@@ -1,4 +1,4 @@
-//! DescribeQuorum (55) reports this broker as the leader and only voter (M-219).
+//! DescribeQuorum (55) reports this broker as the leader, and all brokers as voters (M-219).
 
 use kafka_protocol::messages::describe_quorum_request::TopicData as RequestTopic;
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
@@ -7,6 +7,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::nodes;
 use crate::engine::Refusal;
 use crate::engine::catalog::CLUSTER_METADATA;
 
@@ -20,19 +21,19 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let topics = request.topics.into_iter().map(|topic| unknown(topic, code)).collect();
         return call.encode(&DescribeQuorumResponse::default().with_topics(topics));
     }
+    let members = nodes::all(ctx, call);
     let topic = TopicData::default()
         .with_topic_name(StrBytes::from_static_str(CLUSTER_METADATA).into())
-        .with_partitions(vec![quorum(ctx)]);
-    let nodes = if call.version >= NODES_SINCE { vec![node(ctx, call)] } else { Vec::new() };
+        .with_partitions(vec![quorum(ctx, &members)]);
+    let nodes = members.into_iter().filter(|_| call.version >= NODES_SINCE).map(|it| node(it, call)).collect();
     call.encode(&DescribeQuorumResponse::default().with_topics(vec![topic]).with_nodes(nodes))
 }
 
-fn node(ctx: &Ctx, call: &Call) -> Node {
-    let (host, port) = ctx.address_for(&call.peer.listener);
+fn node(nodes::Node { id, host, port, .. }: nodes::Node, call: &Call) -> Node {
     // The Java client accepts only uppercase listener names.
     let name = text(&call.peer.listener.as_str().to_uppercase());
-    let listener = Listener::default().with_name(name).with_host(text(host)).with_port(port);
-    Node::default().with_node_id(BrokerId(ctx.broker.identity().node_id)).with_listeners(vec![listener])
+    let listener = Listener::default().with_name(name).with_host(host).with_port(port);
+    Node::default().with_node_id(id).with_listeners(vec![listener])
 }
 
 /// Kafka describes the quorum only if the request names the metadata partition and nothing else.
@@ -42,11 +43,10 @@ fn is_metadata_partition(topics: &[RequestTopic]) -> bool {
 }
 
 /// `meta.db` replaces Kafka's metadata log. The incarnation is reported as that log's end, because it only rises.
-fn quorum(ctx: &Ctx) -> PartitionData {
+fn quorum(ctx: &Ctx, members: &[nodes::Node]) -> PartitionData {
     let identity = ctx.broker.identity();
     let (node, end, now) = (BrokerId(identity.node_id), i64::from(identity.incarnation), ctx.broker.clock().now());
     let voter = ReplicaState::default()
-        .with_replica_id(node)
         .with_log_end_offset(end)
         .with_last_fetch_timestamp(now.wall_ms)
         .with_last_caught_up_timestamp(now.wall_ms);
@@ -54,7 +54,7 @@ fn quorum(ctx: &Ctx) -> PartitionData {
         .with_leader_id(node)
         .with_leader_epoch(identity.incarnation)
         .with_high_watermark(end)
-        .with_current_voters(vec![voter])
+        .with_current_voters(members.iter().map(|member| voter.clone().with_replica_id(member.id)).collect())
 }
 
 fn unknown(topic: RequestTopic, code: i16) -> TopicData {

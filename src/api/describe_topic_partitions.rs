@@ -6,17 +6,17 @@ use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition as ResponsePartition,
     DescribeTopicPartitionsResponseTopic as ResponseTopic,
 };
-use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
+use kafka_protocol::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::topic as wire_name;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::metadata::visible;
+use super::nodes::{self, Placement};
 use super::rights::split;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
 use crate::engine::{Refusal, SortedSet};
-use crate::runtime::broker::Identity;
 
 /// The maximum number of partitions on a page, like Kafka's `max.request.partition.size.limit` (M-236).
 const PAGE: usize = 2000;
@@ -48,12 +48,13 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let (rights, all_topics) = (call.rights(ctx), names.is_empty());
     let names = names.into_iter().filter(|name| name.as_str() >= start.topic.as_str());
     let (names, denied) = split(names, |name| rights.topic(Operation::Describe, name));
+    let placement = Placement::on(ctx, nodes::ids(ctx, call));
     let (mut topics, next) = if all_topics {
         let all = visible(rights, catalog.iter_from(&start.topic))
             .map(|topic| (wire_name(&topic.name).0, Ok(Arc::clone(topic))));
-        page(all, &start, capacity, ctx.broker.identity(), &mut codes)
+        page(all, &start, capacity, &placement, &mut codes)
     } else {
-        page(named(ctx, &catalog, names), &start, capacity, ctx.broker.identity(), &mut codes)
+        page(named(ctx, &catalog, names), &start, capacity, &placement, &mut codes)
     };
     for topic in &mut topics {
         let name = topic.name.as_ref().map_or("", |name| name.as_str());
@@ -85,7 +86,7 @@ fn page(
     found: impl Iterator<Item = TopicLookup>,
     start: &PageStart,
     mut capacity: usize,
-    identity: &Identity,
+    placement: &Placement,
     codes: &mut Codes<'_>,
 ) -> (Vec<ResponseTopic>, Option<Cursor>) {
     let mut topics = Vec::new();
@@ -105,7 +106,7 @@ fn page(
         let indexes: Vec<i32> = rest.clone().take(capacity).collect();
         capacity = capacity.saturating_sub(indexes.len());
         let next = rest.start.saturating_add(i32::try_from(indexes.len()).unwrap_or(i32::MAX));
-        topics.push(present(&topic, indexes, identity));
+        topics.push(present(&topic, indexes, placement));
         if next < rest.end {
             return (topics, Some(cursor(name, next)));
         }
@@ -117,16 +118,15 @@ fn cursor(name: StrBytes, partition: i32) -> Cursor {
     Cursor::default().with_topic_name(name.into()).with_partition_index(partition)
 }
 
-/// No other broker can lead, so the lists of eligible leader replicas are empty (M-237).
-fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> ResponseTopic {
-    let node = BrokerId(identity.node_id);
+/// No replica is ever out of sync, so the lists of eligible leader replicas are empty (M-237).
+fn present(topic: &Topic, partitions: Vec<i32>, placement: &Placement) -> ResponseTopic {
     let partition = |index| {
         ResponsePartition::default()
             .with_partition_index(index)
-            .with_leader_id(node)
-            .with_leader_epoch(topic.leader_epoch(identity.incarnation))
-            .with_replica_nodes(vec![node])
-            .with_isr_nodes(vec![node])
+            .with_leader_id(placement.leader)
+            .with_leader_epoch(topic.leader_epoch(placement.incarnation))
+            .with_replica_nodes(placement.replicas.clone())
+            .with_isr_nodes(placement.replicas.clone())
             .with_eligible_leader_replicas(Some(Vec::new()))
             .with_last_known_elr(Some(Vec::new()))
     };

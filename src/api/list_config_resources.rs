@@ -22,14 +22,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     };
     let named =
         |name: &str, kind: i8| ConfigResource::default().with_resource_name(text(name)).with_resource_type(kind);
-    let node = ctx.broker.identity().node_id.to_string();
     let mut resources = Vec::new();
     for (code, kind) in kinds {
         match kind {
             ResourceKind::Topic => {
                 resources.extend(ctx.broker.catalog().iter().map(|topic| named(topic.name.as_str(), code)));
             }
-            ResourceKind::Broker | ResourceKind::BrokerLogger => resources.push(named(&node, code)),
+            ResourceKind::Broker | ResourceKind::BrokerLogger => {
+                resources.extend(super::nodes::ids(ctx, call).iter().map(|id| named(&id.0.to_string(), code)));
+            }
             ResourceKind::ClientMetrics => {
                 resources.extend(ctx.broker.access().subscriptions.names().map(|name| named(name, code)));
             }

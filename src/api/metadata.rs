@@ -10,11 +10,11 @@ use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::nodes::{self, Node, Placement};
 use super::rights::Rights;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use crate::engine::{Refusal, SortedMap, SortedSet, TopicId};
-use crate::runtime::broker::Identity;
 
 #[cfg(test)]
 mod tests;
@@ -54,17 +54,18 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: MetadataRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
+    let placement = Placement::on(ctx, response.brokers.iter().map(|broker| broker.node_id).collect());
     response.topics = match select_topics(&request, call.version) {
         TopicSelection::Invalid => {
             return call.encode(&invalid_response(request, codes.of(Some(Refusal::InvalidRequest))));
         }
-        TopicSelection::All => visible(rights, ctx.broker.catalog().iter())
-            .map(|topic| describe_topic(topic, ctx.broker.identity()))
-            .collect(),
+        TopicSelection::All => {
+            visible(rights, ctx.broker.catalog().iter()).map(|topic| describe_topic(topic, &placement)).collect()
+        }
         TopicSelection::Listed(requested) => {
             let found = find(ctx, rights, &requested, auto_create(ctx, &request)).await;
             let described = requested.into_iter().zip(found).map(|(requested, found)| match found {
-                Ok(topic) => describe_topic(&topic, ctx.broker.identity()),
+                Ok(topic) => describe_topic(&topic, &placement),
                 Err(refusal) => absent(requested, codes.of(Some(refusal))),
             });
             described.collect()
@@ -101,17 +102,15 @@ pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
     Ok(partitions.saturating_mul(PARTITION_BYTES))
 }
 
-/// Describes the single broker, with the address of the listener that received the request (M-209).
+/// Describes the brokers.
 pub(super) fn cluster(ctx: &Ctx, call: &Call) -> MetadataResponse {
     let identity = ctx.broker.identity();
     let node = BrokerId(identity.node_id);
-    let (host, port) = ctx.address_for(&call.peer.listener);
-    let broker = MetadataResponseBroker::default()
-        .with_node_id(node)
-        .with_host(StrBytes::from_string(host.to_owned()))
-        .with_port(i32::from(port));
+    let broker = |Node { id, host, port, rack }| {
+        MetadataResponseBroker::default().with_node_id(id).with_host(host).with_port(port.into()).with_rack(rack)
+    };
     MetadataResponse::default()
-        .with_brokers(vec![broker])
+        .with_brokers(nodes::all(ctx, call).into_iter().map(broker).collect())
         .with_cluster_id(Some(StrBytes::from_string(identity.cluster_id.clone())))
         .with_controller_id(node)
 }
@@ -245,16 +244,15 @@ fn auto_create_error(refusal: Refusal) -> Refusal {
     if refusal == Refusal::InvalidTopic { refusal } else { Refusal::UnknownTopicOrPartition }
 }
 
-/// The single broker leads every partition and is its only replica (M-208).
-fn describe_topic(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
-    let node = BrokerId(identity.node_id);
+/// This broker leads every partition (M-208).
+fn describe_topic(topic: &Topic, placement: &Placement) -> MetadataResponseTopic {
     let partition = |(index, _)| {
         MetadataResponsePartition::default()
             .with_partition_index(index)
-            .with_leader_id(node)
-            .with_leader_epoch(topic.leader_epoch(identity.incarnation))
-            .with_replica_nodes(vec![node])
-            .with_isr_nodes(vec![node])
+            .with_leader_id(placement.leader)
+            .with_leader_epoch(topic.leader_epoch(placement.incarnation))
+            .with_replica_nodes(placement.replicas.clone())
+            .with_isr_nodes(placement.replicas.clone())
     };
     MetadataResponseTopic::default()
         .with_name(Some(StrBytes::from_string(topic.name.as_str().to_owned()).into()))

@@ -51,6 +51,7 @@ mod list_offsets;
 mod list_partition_reassignments;
 mod list_transactions;
 mod metadata;
+mod nodes;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
@@ -59,6 +60,7 @@ pub mod presence;
 mod produce;
 mod refused;
 mod rights;
+pub mod routing;
 mod sasl;
 mod scram_credentials;
 pub mod service;
@@ -128,6 +130,10 @@ impl Service for Handlers {
 
     fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
         Some(Box::pin(self.ctx.broker.leadership()?.cut_off()))
+    }
+
+    fn outage(&self) -> Option<String> {
+        self.ctx.broker.leadership()?.outage()
     }
 
     fn has_memory_waiters(&self) -> bool {
@@ -228,8 +234,7 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
         Api::DescribeProducers => ctx.as_leader(describe_producers::handle(ctx, call).await?).await,
         Api::DescribeTransactions => describe_transactions::handle(ctx, call).await,
         Api::ListTransactions => list_transactions::handle(ctx, call).await,
-        Api::SaslHandshake => sasl::handshake(ctx, call),
-        Api::SaslAuthenticate => sasl::authenticate(ctx, call),
+        Api::SaslHandshake | Api::SaslAuthenticate => sasl::handle(ctx, call),
         Api::DescribeAcls => acls::describe(ctx, call),
         Api::CreateAcls => acls::create(ctx, call).await,
         Api::DeleteAcls => acls::delete(ctx, call).await,

@@ -23,64 +23,74 @@ use crate::wire::share::ShareResponse;
 /// request cannot be decoded or has acks=0.
 type ErrorResponse = Result<Option<Handled>, Close>;
 
-type BuildResponse = fn(&Ctx, &Call, i16) -> ErrorResponse;
+type BuildResponse = fn(&Call, i16) -> ErrorResponse;
 
 /// Whether [`refused`] supports this API.
 pub fn can_be_refused(api: Api) -> bool {
-    builder(api).is_some()
+    builder(api).is_some() || matches!(api, Api::Metadata | Api::DescribeLogDirs)
 }
 
 /// Builds a response to `call` that carries `code`.
 pub(super) fn refused(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
-    builder(call.api).map_or(Ok(None), |build| build(ctx, call, code))
+    if call.api == Api::Metadata {
+        return records::metadata(ctx, call, code);
+    }
+    if call.api == Api::DescribeLogDirs {
+        return admin::describe_log_dirs(ctx, call, code).map(Some);
+    }
+    refused_without_broker(call, code)
+}
+
+/// Like [`refused`], for the responses that follow from the request alone.
+pub(super) fn refused_without_broker(call: &Call, code: i16) -> ErrorResponse {
+    builder(call.api).map_or(Ok(None), |build| build(call, code))
 }
 
 /// Builds a response that has only a top-level code.
 macro_rules! top_level {
     ($response:expr) => {
-        |_, call, code| call.encode(&$response.with_error_code(code)).map(Some)
+        |call, code| call.encode(&$response.with_error_code(code)).map(Some)
     };
 }
 
-/// Returns `None` for the security APIs, disabled features and some APIs that only admin tools use.
+/// Returns `None` for the security APIs, disabled features, some APIs that only admin tools use, and those that
+/// describe the broker.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 fn builder(api: Api) -> Option<BuildResponse> {
     let build: BuildResponse = match api {
-        Api::Produce => |_, call, code| records::produce(call, code),
-        Api::Fetch => |_, call, code| records::fetch(call, code),
-        Api::ListOffsets => |_, call, code| records::list_offsets(call, code),
-        Api::OffsetForLeaderEpoch => |_, call, code| records::offset_for_leader_epoch(call, code),
-        Api::Metadata => records::metadata,
-        Api::DeleteRecords => |_, call, code| records::delete_records(call, code),
-        Api::AddPartitionsToTxn => |_, call, code| records::add_partitions_to_txn(call, code),
-        Api::WriteTxnMarkers => |_, call, code| records::write_txn_markers(call, code),
-        Api::DescribeProducers => |_, call, code| records::describe_producers(call, code),
-        Api::OffsetCommit => |_, call, code| groups::offset_commit(call, code),
-        Api::OffsetFetch => |_, call, code| groups::offset_fetch(call, code),
-        Api::TxnOffsetCommit => |_, call, code| groups::txn_offset_commit(call, code),
-        Api::FindCoordinator => |_, call, code| groups::find_coordinator(call, code),
-        Api::JoinGroup => |_, call, code| groups::join_group(call, code),
-        Api::LeaveGroup => |_, call, code| groups::leave_group(call, code),
-        Api::DescribeGroups => |_, call, code| groups::describe_groups(call, code),
-        Api::ConsumerGroupDescribe => |_, call, code| groups::consumer_group_describe(call, code),
+        Api::Produce => records::produce,
+        Api::Fetch => records::fetch,
+        Api::ListOffsets => records::list_offsets,
+        Api::OffsetForLeaderEpoch => records::offset_for_leader_epoch,
+        Api::DeleteRecords => records::delete_records,
+        Api::AddPartitionsToTxn => records::add_partitions_to_txn,
+        Api::WriteTxnMarkers => records::write_txn_markers,
+        Api::DescribeProducers => records::describe_producers,
+        Api::OffsetCommit => groups::offset_commit,
+        Api::OffsetFetch => groups::offset_fetch,
+        Api::TxnOffsetCommit => groups::txn_offset_commit,
+        Api::FindCoordinator => groups::find_coordinator,
+        Api::JoinGroup => groups::join_group,
+        Api::LeaveGroup => groups::leave_group,
+        Api::DescribeGroups => groups::describe_groups,
+        Api::ConsumerGroupDescribe => groups::consumer_group_describe,
         Api::ConsumerGroupHeartbeat => top_level!(ConsumerGroupHeartbeatResponse::default()),
         Api::ShareGroupHeartbeat => top_level!(ShareGroupHeartbeatResponse::default()),
-        Api::ShareFetch | Api::ShareAcknowledge => |_, call, error_code| {
+        Api::ShareFetch | Api::ShareAcknowledge => |call, error_code| {
             let response = ShareResponse { error_code, ..ShareResponse::default() };
             Ok(Some(Handled::Response(response.write(call.api, call.version))))
         },
         Api::AlterShareGroupOffsets => top_level!(AlterShareGroupOffsetsResponse::default()),
         Api::DeleteShareGroupOffsets => top_level!(DeleteShareGroupOffsetsResponse::default()),
-        Api::DeleteGroups => |_, call, code| groups::delete_groups(call, code),
+        Api::DeleteGroups => groups::delete_groups,
         Api::OffsetDelete => top_level!(OffsetDeleteResponse::default()),
-        Api::CreateTopics => |_, call, code| admin::create_topics(call, code),
-        Api::DeleteTopics => |_, call, code| admin::delete_topics(call, code),
-        Api::CreatePartitions => |_, call, code| admin::create_partitions(call, code),
-        Api::AlterConfigs => |_, call, code| admin::alter_configs(call, code),
-        Api::IncrementalAlterConfigs => |_, call, code| admin::incremental_alter_configs(call, code),
-        Api::DescribeConfigs => |_, call, code| admin::describe_configs(call, code),
-        Api::DescribeLogDirs => |ctx, call, code| admin::describe_log_dirs(ctx, call, code).map(Some),
-        Api::DescribeTransactions => |_, call, code| admin::describe_transactions(call, code),
+        Api::CreateTopics => admin::create_topics,
+        Api::DeleteTopics => admin::delete_topics,
+        Api::CreatePartitions => admin::create_partitions,
+        Api::AlterConfigs => admin::alter_configs,
+        Api::IncrementalAlterConfigs => admin::incremental_alter_configs,
+        Api::DescribeConfigs => admin::describe_configs,
+        Api::DescribeTransactions => admin::describe_transactions,
         Api::SyncGroup => top_level!(SyncGroupResponse::default()),
         Api::Heartbeat => top_level!(HeartbeatResponse::default()),
         Api::ListGroups => top_level!(ListGroupsResponse::default()),
@@ -92,7 +102,9 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::EndTxn => top_level!(EndTxnResponse::default()),
         Api::DescribeCluster => top_level!(DescribeClusterResponse::default()),
         Api::ListTransactions => top_level!(ListTransactionsResponse::default()),
-        Api::SaslHandshake
+        Api::Metadata
+        | Api::DescribeLogDirs
+        | Api::SaslHandshake
         | Api::SaslAuthenticate
         | Api::DescribeAcls
         | Api::CreateAcls

@@ -7,18 +7,20 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::ctx::{Call, Ctx, HandlerResult, refuse};
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
+use crate::wire::Api;
 
-pub(super) fn handshake(ctx: &Ctx, call: &Call) -> HandlerResult {
-    refuse(ctx, call, Refusal::IllegalSaslState, |_: SaslHandshakeRequest, code| {
-        SaslHandshakeResponse::default().with_error_code(code)
-    })
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    respond(call, &|refusal| Codes::new(ctx, call).of(Some(refusal)))
 }
 
-pub(super) fn authenticate(ctx: &Ctx, call: &Call) -> HandlerResult {
-    refuse(ctx, call, Refusal::IllegalSaslState, |_: SaslAuthenticateRequest, code| {
-        let message = StrBytes::from_static_str("This listener does not use SASL.");
-        SaslAuthenticateResponse::default().with_error_code(code).with_error_message(Some(message))
-    })
+pub(super) fn respond(call: &Call, code_of: &dyn Fn(Refusal) -> i16) -> HandlerResult {
+    if call.api == Api::SaslHandshake {
+        call.decode::<SaslHandshakeRequest>()?;
+        return call.encode(&SaslHandshakeResponse::default().with_error_code(code_of(Refusal::IllegalSaslState)));
+    }
+    call.decode::<SaslAuthenticateRequest>()?;
+    let response = SaslAuthenticateResponse::default().with_error_code(code_of(Refusal::IllegalSaslState));
+    call.encode(&response.with_error_message(Some(StrBytes::from_static_str("This listener does not use SASL."))))
 }

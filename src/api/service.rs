@@ -21,7 +21,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 /// A request in a supported version, whose body has passed [`crate::wire::guard`].
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Incoming {
     pub api: Api,
     pub version: i16,
@@ -65,6 +65,8 @@ pub struct ConnectionState {
     pub transactional_id: OnceLock<TransactionalId>,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
+    /// Set once this broker has refused a Produce as a follower.
+    pub has_refused_produce: OnceLock<()>,
 }
 
 impl Peer {
@@ -165,6 +167,14 @@ pub trait Service: Send + Sync + 'static {
     fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
         None
     }
+
+    /// In cluster mode, why the broker's credentials may be out of date. No client is logged in then.
+    fn outage(&self) -> Option<String> {
+        None
+    }
+
+    /// No further request of this connection follows.
+    fn closed(&self, _peer: &Peer) {}
 
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {

@@ -1,4 +1,4 @@
-//! UnregisterBroker (64) is always refused, because the only broker cannot unregister itself.
+//! UnregisterBroker (64) is always refused, because a broker is registered for just as long as it runs.
 
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -8,8 +8,11 @@ use crate::engine::Refusal;
 
 pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: UnregisterBrokerRequest = call.decode()?;
-    let (refusal, message) = if request.broker_id.0 == ctx.broker.identity().node_id {
+    let nodes = super::nodes::ids(ctx, call);
+    let (refusal, message) = if nodes == [request.broker_id] {
         (Refusal::InvalidRequest, "This is the only broker of the cluster.".to_owned())
+    } else if nodes.contains(&request.broker_id) {
+        (Refusal::InvalidRequest, "This broker is running. It leaves the cluster when it stops.".to_owned())
     } else {
         (Refusal::BrokerIdNotRegistered, format!("Broker ID {} is not currently registered", request.broker_id.0))
     };

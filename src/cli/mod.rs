@@ -7,7 +7,7 @@ mod acl;
 pub mod backup;
 mod broker;
 pub mod client_metrics;
-mod cluster;
+pub mod cluster;
 mod completions;
 mod consume;
 mod credentials;
@@ -82,7 +82,7 @@ pub enum Command {
     Backup(backup::Backup),
     /// Restore a backup into an empty data directory
     Restore(backup::Restore),
-    /// Show, check and restore a cluster, through its database and its bucket
+    /// Show and check a cluster, move its lead, upgrade and restore it
     Cluster(cluster::Cluster),
     /// Inject faults into a test broker: timeouts, fencing, lost responses, errors, a reset
     Fault(fault::Fault),

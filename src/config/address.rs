@@ -7,7 +7,7 @@ use std::str::FromStr;
 use super::sources::Environment;
 
 /// An address of the form `host:port`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostPort {
     /// A name, or an address without brackets.
     pub host: String,
@@ -55,7 +55,7 @@ impl FromStr for HostPort {
 }
 
 /// The address that a listener advertises to its clients. The host is never empty or a wildcard.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Advertised {
     /// A name, or an address without brackets.
     pub host: String,
@@ -141,7 +141,7 @@ fn expand(template: &str, environment: &Environment) -> Result<String, String> {
     Ok(out)
 }
 
-fn filled(name: &str, environment: &Environment) -> Result<String, String> {
+pub(super) fn filled(name: &str, environment: &Environment) -> Result<String, String> {
     let variable = |name: &str| environment.vars.get(name).filter(|value| !value.is_empty()).cloned();
     let needed = |var: &str| variable(var).ok_or_else(|| format!("{{{name}}} needs the environment variable {var}"));
     match name {

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 
 use super::sources::Environment;
 use super::values::Values;
-use super::{Config, ConfigError, Durability, Secret};
+use super::{
+    Advertised, Config, ConfigError, ConsoleBind, Durability, HostPort, ListenerName, Secret, address, syntax,
+};
 use crate::engine::SortedMap;
 
 /// The `AWS_…` variables of the process, which may hold keys.
@@ -24,11 +26,14 @@ impl fmt::Debug for AwsVariables {
     }
 }
 
+const TUNNEL_PORT: u16 = 9646;
+
 fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
     Err(ConfigError(why.into()))
 }
 
 pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
+    config.cluster.node_id = 1;
     let (inline, file) =
         (values.get::<Option<String>>("cluster.database")?, values.get::<Option<PathBuf>>("cluster.database_file")?);
     let cluster = &mut config.cluster;
@@ -65,8 +70,60 @@ pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Enviro
             "cluster.cache_bytes must be larger than cluster.journal_bytes, because the cache holds all that the bucket lacks",
         );
     }
+    cluster.node_id = node_id(values, environment)?;
+    if cluster.node_id != 1 && config.dev_certs.is_some() {
+        return refuse(
+            "tls.dev_certs would give each broker a CA of its own: make one certificate for all of them with `oncelog \
+             dev-certs`, and set tls.cert_file and tls.key_file",
+        );
+    }
     cluster.database_ca_file = cluster.database_ca_file.take().map(|path| environment.dir.join(path));
     let aws = environment.vars.iter().filter(|(name, _)| name.starts_with("AWS_"));
     cluster.aws = AwsVariables(aws.map(|(name, value)| (name.clone(), value.clone())).collect());
     Ok(())
+}
+
+fn node_id(values: &Values, environment: &Environment) -> Result<i32, ConfigError> {
+    let of_pod = || {
+        let ordinal = address::filled("ordinal", environment)?;
+        ordinal.parse::<i32>().ok().and_then(|it| it.checked_add(1)).ok_or(format!("{ordinal} is too high"))
+    };
+    let id = syntax::node_id(&values.value("cluster.node_id")).and_then(|id| id.map_or_else(of_pod, Ok));
+    id.map_err(|why| ConfigError(format!("cluster.node_id cannot be used: {why}")))
+}
+
+pub(super) fn resolve_tunnel(
+    config: &mut Config,
+    values: &Values,
+    environment: &Environment,
+) -> Result<(), ConfigError> {
+    let bind = values.get::<Option<HostPort>>("cluster.bind")?.unwrap_or_else(|| default_bind(config));
+    let host = if bind.local() == bind { &bind.host } else { &environment.hostname };
+    let automatic = Advertised { host: host.clone(), port: None };
+    config.cluster.advertised = match values.get::<Option<String>>("cluster.advertised")? {
+        Some(template) => automatic.or(&template, environment).map_err(|why| {
+            ConfigError(format!(
+                "cluster.advertised is {template:?}, but {why}: write a name that the other brokers reach"
+            ))
+        })?,
+        None => automatic,
+    };
+    config.cluster.bind = bind;
+    Ok(())
+}
+
+/// The port is no more exposed than the listeners are. On loopback other brokers may share the machine and want 9646 for
+/// something else. Any port will do there, because members learn it from the database.
+fn default_bind(config: &Config) -> HostPort {
+    let binds = || config.listeners.iter().map(|(_, listener)| &listener.bind);
+    let internal = config.listener(&ListenerName::Internal).map(|listener| &listener.bind);
+    let Some(reachable) = internal.into_iter().chain(binds()).find(|bind| !bind.is_loopback()) else {
+        return HostPort::new(binds().next().map_or("127.0.0.1", |bind| &bind.host), 0);
+    };
+    let console = match &config.console.bind {
+        ConsoleBind::Off => None,
+        ConsoleBind::IfFree(bind) | ConsoleBind::Required(bind) => Some(bind),
+    };
+    let is_taken = binds().chain([&config.admin.bind]).chain(console).any(|bind| bind.port == TUNNEL_PORT);
+    HostPort::new(&reachable.host, if is_taken { 0 } else { TUNNEL_PORT })
 }

@@ -182,6 +182,8 @@ pub(super) fn check_distinct(config: &Config) -> Result<(), ConfigError> {
     if let ConsoleBind::Required(bind) = &config.console.bind {
         all.push(("console.bind".to_owned(), bind));
     }
+    let tunnel = config.given.contains("cluster.bind").then_some(&config.cluster.bind);
+    all.extend(tunnel.map(|bind| ("cluster.bind".to_owned(), bind)));
     for (i, (key, bind)) in all.iter().enumerate() {
         for (other, taken) in all.iter().take(i) {
             if bind.port != 0

@@ -31,6 +31,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     config.given = SETTINGS.iter().map(|setting| setting.key).filter(|key| values.given(key).is_some()).collect();
     config.listeners = listeners::resolve(&values, environment)?;
     console::require_chosen_port(&mut config.console.bind, &values);
+    cluster::resolve_tunnel(&mut config, &values, environment)?;
     listeners::check_distinct(&config)?;
     security::resolve(&mut config, &values, &environment.dir)?;
     cluster::resolve(&mut config, &values, environment)?;

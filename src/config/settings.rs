@@ -151,6 +151,10 @@ settings! {
         bucket_region: Option<String>, Parsed(Syntax::Text("a region's name")), "region of the bucket; default: AWS_REGION, or us-east-1";
         bucket_credentials: BucketCredentials = "keys", Choice(BucketCredentials::WORDS),
             "keys and web-identity read the usual AWS_ variables; only instance asks the machine's metadata service";
+        node_id = "1", Parsed(Syntax::NodeId), "this broker's id, which must differ from that of the others; ordinal: the Pod's ordinal plus one";
+        rack: Option<String>, Parsed(Syntax::Text("a name")), "rack or zone that clients are told for this broker";
+        bind, Address, "bind address for requests that other brokers forward; default: a listener's host and port 9646, or a free port";
+        advertised, Advertised, "address at which the other brokers reach cluster.bind; default: the bind address or host name";
         lease_ms: i64 = 2_000, ms(1_000, INT), "silence of the leader after which a follower takes over";
         checkpoint_interval_ms: i64 = 60_000, ms(100, 3_600_000), "time after which changes are copied to the bucket";
         history_ms: i64 = 86_400_000, ms(60_000, YEARS), "how long earlier checkpoints and their records stay in the bucket";
@@ -162,6 +166,9 @@ settings! {
             /// The URL of the database.
             database: Option<Secret>,
             aws: AwsVariables,
+            node_id: i32,
+            bind: HostPort,
+            advertised: super::Advertised,
         }
     }
 

@@ -17,6 +17,7 @@ pub(super) enum Syntax {
     /// A URL that is shown, and therefore must hold no password.
     PlainUrl(&'static str),
     Token,
+    NodeId,
     Protocol,
     Mechanisms,
     Jwks,
@@ -25,6 +26,18 @@ pub(super) enum Syntax {
     Principals,
     Users,
     Acls,
+}
+
+const ORDINAL: &str = "ordinal";
+
+/// Returns `None` for the word that stands for the Pod's ordinal plus one.
+pub(super) fn node_id(value: &Value) -> Result<Option<i32>, String> {
+    let number = value.as_str().map_or_else(|| super::accepts::whole(value), |text| text.parse().ok());
+    match number.and_then(|number| i32::try_from(number).ok()) {
+        Some(id @ 0..) => Ok(Some(id)),
+        _ if value.as_str() == Some(ORDINAL) => Ok(None),
+        _ => Err("it is not a node id".to_owned()),
+    }
 }
 
 impl Syntax {
@@ -37,6 +50,7 @@ impl Syntax {
             Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
             Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),
             Self::Token => return Err("it cannot be sent in an HTTP header".to_owned()),
+            Self::NodeId => node_id(value)?.map_or(ORDINAL.to_owned(), |id| id.to_string()),
             Self::Protocol => {
                 let name = text(value)?;
                 Protocol::read(name).ok_or_else(|| format!("{name:?} is not a protocol"))?.as_str().to_owned()
@@ -58,6 +72,7 @@ impl Syntax {
     pub(super) const fn expected(self) -> &'static str {
         match self {
             Self::File => "a path",
+            Self::NodeId => "a whole number from 0 to 2147483647, or ordinal",
             Self::Text(wanted) | Self::SecretText(wanted) | Self::PlainUrl(wanted) => wanted,
             Self::Token => "a long random text of printable ASCII without blanks",
             Self::Protocol => "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",

@@ -62,7 +62,7 @@ pub(super) struct Remote {
     pub(super) certificate: Option<Principal>,
 }
 
-trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 
@@ -139,7 +139,7 @@ async fn handshake(
     Ok((Box::new(stream), Remote { address, certificate }))
 }
 
-async fn connection<F, B>(
+pub(super) async fn connection<F, B>(
     socket: Box<dyn Transport>,
     route: impl Fn(Request<Incoming>) -> F,
     mut stop: watch::Receiver<bool>,

@@ -1,7 +1,8 @@
 //! The two HTTP ports: [`admin`] for metrics, health checks and operators' tools, and `console` for browsers.
 //!
 //! Each port checks where a request comes from and who sent it, then `router` finds its route in the tables that stand
-//! beside the handlers. [`admin_client`] and [`probe`] are the other end, which the commands use.
+//! beside the handlers. [`admin_client`] and [`probe`] are the other end, which the commands use. In cluster
+//! mode, `member` stands before both ports, and forwards to the leader.
 
 pub mod admin;
 pub mod admin_client;
@@ -9,6 +10,7 @@ mod attempts;
 mod caller;
 mod connections;
 pub(crate) mod console;
+pub(crate) mod member;
 mod origin;
 pub mod probe;
 mod query;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
 
-use super::labels::{BucketBytes, BucketOperation, CallResult};
+use super::labels::{BucketBytes, BucketOperation, CallResult, FollowerResult};
 use super::series::{Counters, Gauges, Registrar};
 use super::{BUCKETS, Metrics, count, seconds};
 use crate::config::{self, DatabaseReplication};
@@ -14,7 +14,13 @@ const GROUP_BUCKETS: &[f64] = &[256.0, 1_024.0, 4_096.0, 16_384.0, 65_536.0, 262
 #[derive(Debug)]
 pub(super) struct Cluster {
     leader: IntGauge,
+    node_id: IntGauge,
+    format: IntGauge,
     members: IntGauge,
+    warm: IntGauge,
+    leader_unreachable: IntGauge,
+    follower_requests: Counters<FollowerResult>,
+    refused_tunnels: IntCounter,
     halted: IntGauge,
     standby_missing: IntGauge,
     wants_standby: bool,
@@ -38,6 +44,8 @@ pub(super) struct Cluster {
 /// The counts are totals since startup.
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterGauges {
+    pub node_id: i32,
+    pub format: u8,
     pub cache_bytes: u64,
     pub cache_misses: u64,
     pub lost_pieces: u64,
@@ -53,6 +61,16 @@ impl Cluster {
         Ok(Self {
             leader: gauge("leader", "1 while this broker leads and reaches the database")?,
             members: gauge("members", "Node ids that have announced themselves within five seconds")?,
+            node_id: gauge("node_id", "The node id of this broker")?,
+            format: gauge("format", "The format in which the cluster stores its data")?,
+            warm: gauge("warm", "1 while this broker follows, is up to date and could take over without a download")?,
+            leader_unreachable: gauge("leader_unreachable", "1 while this follower cannot forward requests to the leader")?,
+            follower_requests: registrar.counters(
+                "cluster_follower_requests_total",
+                "Kafka requests that reached this broker while it followed",
+                "result",
+            )?,
+            refused_tunnels: counter("refused_tunnels", "Connections to cluster.bind that did not come from a member")?,
             halted: gauge("halted", "1 while the cluster is halted and needs a restore")?,
             standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
             wants_standby: settings.database_replication == DatabaseReplication::Standby,
@@ -90,6 +108,7 @@ impl Metrics {
             cluster.claims.inc();
             cluster.follower_lag.set(0.0);
         });
+        self.set_following(false, false);
     }
 
     pub fn set_leading(&self, is_leading: bool, journal_bytes: u64) {
@@ -112,11 +131,27 @@ impl Metrics {
 
     pub fn set_cluster(&self, gauges: &ClusterGauges) {
         let Some(cluster) = &self.cluster else { return };
+        cluster.node_id.set(gauges.node_id.into());
+        cluster.format.set(gauges.format.into());
         cluster.cache_bytes.set(count(gauges.cache_bytes));
         cluster.checkpoint.set(gauges.checkpoint_wall_ms.map_or(0.0, seconds));
         raise(&cluster.cache_misses, gauges.cache_misses);
         raise(&cluster.lost_pieces, gauges.lost_pieces);
         raise(&cluster.resent_groups, gauges.resent_groups);
+    }
+
+    pub fn set_following(&self, is_warm: bool, is_leader_unreachable: bool) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.warm.set(is_warm.into());
+        cluster.leader_unreachable.set(is_leader_unreachable.into());
+    }
+
+    pub fn follower_request(&self, result: FollowerResult) {
+        self.cluster.iter().for_each(|cluster| cluster.follower_requests.inc(result));
+    }
+
+    pub fn tunnel_refused(&self) {
+        self.cluster.iter().for_each(|cluster| cluster.refused_tunnels.inc());
     }
 
     pub fn set_follower_lag(&self, lag_ms: i64) {

@@ -42,6 +42,16 @@ labels! {
         Failed = "failed",
     }
 
+    /// What a follower has done with a Kafka request.
+    FollowerResult {
+        Answered = "answered",
+        /// The client was told to look for the leader.
+        Redirected = "redirected",
+        Forwarded = "forwarded",
+        /// No leader has answered, and the client's connection was closed.
+        Failed = "failed",
+    }
+
     BucketBytes {
         Live = "live",
         Stored = "stored",

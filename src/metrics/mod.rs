@@ -49,8 +49,9 @@ pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
     AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
-    DeniedResource, EndReason, FaultKind, FencingReason, GroupState, Invariant, KeptState, LagTo, MarkerError,
-    MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError, SyncedFile, TransactionState, Verified,
+    DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GroupState, Invariant, KeptState, LagTo,
+    MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError, SyncedFile,
+    TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};
@@ -306,6 +307,7 @@ fn is_always_valid(name: &str) -> bool {
     const ALWAYS: [&str; 3] = ["oncelog_ready", "oncelog_connections", "oncelog_transaction_max_timeout_seconds"];
     name.starts_with("process_")
         || name.starts_with("oncelog_cluster_")
+        || name.starts_with("oncelog_certificate_")
         || name.ends_with("_info")
         || ALWAYS.contains(&name)
 }

@@ -128,6 +128,12 @@ impl ConnectionLog {
         }
     }
 
+    pub(super) fn tunnel_refused(&self, address: std::net::SocketAddr, error: &io::Error) {
+        if let Some(silenced) = self.should_log("tunnel", Instant::now()) {
+            tracing::warn!(%address, silenced, "a connection to cluster.bind is not from a known member: {error}");
+        }
+    }
+
     pub(super) fn long_request(&self, peer: &Peer, bytes: usize, limit: usize) {
         if let Some(silenced) = self.should_log("long_request", Instant::now()) {
             let (listener, address) = (peer.listener.as_str(), peer.address);

@@ -51,7 +51,7 @@ impl Network {
         })
     }
 
-    fn peer(&self, stream: &TcpStream, address: SocketAddr, listener: &ListenerName) -> Arc<Peer> {
+    pub(super) fn peer(&self, stream: &TcpStream, address: SocketAddr, listener: &ListenerName) -> Arc<Peer> {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let local_port = stream.local_addr().map_or(0, |local| local.port());
         Arc::new(Peer {
@@ -82,6 +82,7 @@ impl Network {
     fn closed(&self, peer: &Peer, reason: &CloseReason) {
         self.log.connection_ended(peer, reason);
         self.observer.closed(peer, reason);
+        self.service.closed(peer);
     }
 
     /// Serves an in-process connection until its other half is dropped. The caller has authenticated `principal`. The

@@ -28,6 +28,11 @@ struct Login<'a, S> {
     is_raw: bool,
 }
 
+/// Call this before each message of a login. The connection is closed without an error, which clients would take as final.
+pub(super) fn check_outage(net: &Network) -> Result<(), CloseReason> {
+    net.service.outage().map_or(Ok(()), |why| Err(CloseReason::Refused(why.into())))
+}
+
 /// Serves the connection until it has authenticated, and returns its principal.
 pub(super) async fn run<S>(
     stream: &mut S,
@@ -69,6 +74,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let (request, _) = requests::parse_request(api, version, frame, None, self.net)?;
         let (correlation_id, since) = (request.correlation_id, Instant::now());
         self.net.observer.started(api, length);
+        check_outage(self.net)?;
         let (body, denial) = if api == Api::ApiVersions {
             let handled = self.net.service.call(self.peer, request).await;
             (self.versions(handled)?, None)
@@ -100,6 +106,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     async fn raw_message(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
         let length = usize::try_from(u32::from_be_bytes(self.four_bytes().await?)).unwrap_or(usize::MAX);
         let message = self.read_frame(&[], self.check_length(length)?).await?;
+        check_outage(self.net)?;
         let (response, _) = session.exchange(&message).await?;
         let length = i32::try_from(response.len()).map_err(|_| CloseReason::ResponseTooLong(Api::SaslAuthenticate))?;
         self.send(&length.to_be_bytes(), &response).await

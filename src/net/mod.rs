@@ -9,11 +9,14 @@
 //!
 //! `listener` accepts connections. With TLS or SASL, a connection holds a slot of `admission` while `secured` runs the
 //! TLS handshake and `login` the SASL exchange. With SASL, `session` then checks each request before it is read.
+//!
+//! In cluster mode, `following` stands in for `api` until the broker leads, and forwards requests through a `tunnel`.
 
 mod admission;
 mod budget;
 mod close;
 mod connection;
+mod following;
 mod limits;
 mod listener;
 mod login;
@@ -23,9 +26,11 @@ mod requests;
 mod responses;
 mod secured;
 mod session;
+pub mod tunnel;
 
 pub use budget::RequestBudget;
 pub use close::{CloseReason, ConnectionDenial};
+pub use following::Following;
 pub use limits::NetLimits;
 pub use listener::{Network, serve};
 pub use observer::{NoopObserver, Observer};

@@ -123,6 +123,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 // This request is alone in the pipeline, so earlier requests are complete and later ones stay unread.
                 (FrameAction::Dispatch { request, .. }, Some(session)) if SaslSession::handles(request.api) => {
                     let Incoming { api, version, correlation_id, .. } = request;
+                    super::login::check_outage(net)?;
                     let (body, denial) = Box::pin(session.respond(request)).await?;
                     (FrameAction::Respond { api, version, correlation_id, body }, denial)
                 }

@@ -121,6 +121,10 @@ impl SharedJournal for Journal {
         })
     }
 
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
+        self.call(async |session| session.commit(Query::Withdraw, &[&node, &writer]).await.map(drop))
+    }
+
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
         // PostgreSQL's text cannot hold this character, and a halt must not fail over its wording.
         let reason = reason.replace('\0', " ");

@@ -64,6 +64,7 @@ pub(super) enum Query {
     Bounds,
     Renew,
     Roster,
+    Withdraw,
     Halt,
     Facts,
 }
@@ -76,6 +77,7 @@ impl Query {
             Self::Read(_) => &[Type::INT8],
             Self::Contains => &[Type::INT8, Type::INT8],
             Self::Renew => &[Type::INT4, Type::INT8, Type::BYTEA, Type::BOOL],
+            Self::Withdraw => &[Type::INT4, Type::INT8],
             Self::Halt => &[Type::TEXT],
         }
     }
@@ -112,6 +114,9 @@ impl Query {
                 "SELECT halted, current_setting('synchronous_standby_names') <> '', node, writer, body
                 FROM oncelog.cluster LEFT JOIN oncelog.broker ON seen > {expiry} ORDER BY node"
             ),
+            Self::Withdraw => "DELETE FROM oncelog.broker WHERE node = $1 AND writer = $2
+                RETURNING set_config('synchronous_commit', 'off', true)"
+                .to_owned(),
             // This writes even if there is a reason already, so that it waits until the standby has that one.
             Self::Halt => "UPDATE oncelog.cluster SET halted = coalesce(halted, $1)".to_owned(),
             Self::Facts => FACTS.to_owned(),

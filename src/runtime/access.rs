@@ -1,7 +1,7 @@
 //! The [`Broker`] methods that read and change ACLs and credentials.
 //!
 //! A change checks no permission: `by` only names its author in the audit log. When the call returns, the change is on
-//! disk and in force. It fails with `KafkaStorageError` if the disk is full, and with `RequestTimedOut` at shutdown, in
+//! disk and in force, in a cluster on every broker. It fails with `KafkaStorageError` if the disk is full, and with `RequestTimedOut` at shutdown, in
 //! which case the outcome is unknown.
 
 use std::net::IpAddr;
@@ -36,14 +36,19 @@ pub enum AccessChange {
 /// The result for each user, sorted by name.
 pub type AlteredUsers = Vec<(String, Result<(), AccessError>)>;
 
+/// Returns `None` unless ACLs are enforced.
+pub fn policy_of(settings: &Authorizer) -> Option<Policy> {
+    settings.enabled.then(|| Policy {
+        super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
+        allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
+    })
+}
+
 impl Broker {
     /// Enforces ACLs if these settings enable them.
     #[must_use]
     pub fn with_authorizer(mut self, settings: &Authorizer) -> Self {
-        self.policy = settings.enabled.then(|| Policy {
-            super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
-            allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
-        });
+        self.policy = policy_of(settings);
         self
     }
 
@@ -97,7 +102,9 @@ impl Broker {
     /// Admin clients do not expect a coordinator's error from these requests.
     pub(super) async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Reply, Refusal> {
         let reply = self.request(Command::ChangeAccess(by.clone(), change)).await;
-        reply.map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })
+        let reply = reply
+            .map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })?;
+        if Box::pin(self.settle_rules()).await { Ok(reply) } else { Err(Refusal::RequestTimedOut) }
     }
 }
 

@@ -145,6 +145,12 @@ impl Events {
         Self { metrics, timers, warnings, fencings, tracer: None, history: None, unguarded }
     }
 
+    /// Uses a registry of connections that is older than the broker, because a follower has clients already.
+    #[must_use]
+    pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
+        Self { fencings: Arc::new(FencingLog::of(connected)), ..self }
+    }
+
     #[must_use]
     pub fn with_tracer(self, tracer: Option<Arc<dyn TxnTracer>>) -> Self {
         Self { tracer, ..self }

@@ -125,6 +125,10 @@ struct Window {
 }
 
 impl FencingLog {
+    pub(super) fn of(connected: Arc<ConnectedClients>) -> Self {
+        Self { connected, ..Self::default() }
+    }
+
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
     pub(super) fn previous(&self, fencing: &Fencing) -> Option<PreviousClient> {
         let (old, new) = (fencing.old_client.as_ref()?, fencing.new_client.as_ref()?);

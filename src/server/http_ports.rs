@@ -13,6 +13,7 @@ use crate::auth::tls::Acceptor;
 use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
 use crate::http::admin::{self, Gate, Ops, State};
 use crate::http::console;
+use crate::metrics::Metrics;
 use crate::net::Network;
 
 /// A socket that is bound but not listening yet.
@@ -58,8 +59,8 @@ fn unless_optional<T>(opened: Result<T, StartError>, is_required: bool) -> Resul
 
 /// The certificates of both HTTP ports. They are read before the recovery, so that a wrong path is reported at once.
 pub(super) struct HttpTls {
-    admin: Option<Arc<Acceptor>>,
-    console: Option<Arc<Acceptor>>,
+    pub(super) admin: Option<Arc<Acceptor>>,
+    pub(super) console: Option<Arc<Acceptor>>,
 }
 
 impl HttpTls {
@@ -68,12 +69,8 @@ impl HttpTls {
         Ok(Self { admin: http_tls("admin", config.admin.tls.as_ref())?, console: http_tls("console", console)? })
     }
 
-    /// Answers probes and scrapes until the returned sender is dropped.
-    #[expect(clippy::disallowed_methods, reason = "the task ends with the sender")]
-    pub(super) fn serve_waiting(&self, port: TcpListener, config: &Config, state: State) -> watch::Sender<bool> {
-        let (serving, ended) = watch::channel(false);
-        tokio::spawn(admin::serve(port, state, Gate::new(config, self.admin.clone(), None), ended));
-        serving
+    pub(super) fn report_to(&self, metrics: &Metrics) {
+        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(metrics));
     }
 
     pub(super) fn serve(
@@ -85,9 +82,7 @@ impl HttpTls {
         tasks: &mut JoinSet<()>,
         stopping: watch::Receiver<bool>,
     ) {
-        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(ops.broker.metrics()));
-        tasks.spawn(admin::watch_open_transactions(Arc::clone(&ops), stopping.clone()));
-        tasks.spawn(admin::open_queued_partitions(Arc::clone(&ops), stopping.clone()));
+        self.report_to(ops.broker.metrics());
         if let Some(listener) = console_port {
             let state = console::Console::new(Arc::clone(&ops), network);
             tasks.spawn(console::serve(listener, state, self.console, stopping.clone()));

@@ -8,8 +8,9 @@ use crate::auth::tls::Acceptor;
 use crate::auth::{Authenticator, Tokens};
 use crate::clock::Clock;
 use crate::config::{Config, Listener};
+use crate::engine::access::Access;
+use crate::metrics::Metrics;
 use crate::net::{Sasl, Security};
-use crate::runtime::broker::Broker;
 
 /// Certificates and token keys that have been read.
 pub(super) struct Keys {
@@ -33,9 +34,13 @@ impl Keys {
     }
 
     /// Returns the security settings of each listener, in the order of `config.listeners`.
-    pub(super) fn into_security(self, config: &Config, broker: &Arc<Broker>) -> Vec<Security> {
-        let users = Arc::clone(broker);
-        let authenticator = Arc::new(Authenticator { access: Box::new(move || users.access()), tokens: self.tokens });
+    pub(super) fn into_security(
+        self,
+        config: &Config,
+        metrics: &Metrics,
+        access: impl Fn() -> Arc<Access> + Send + Sync + 'static,
+    ) -> Vec<Security> {
+        let authenticator = Arc::new(Authenticator { access: Box::new(access), tokens: self.tokens });
         let ms = |ms: i64| Duration::from_millis(ms.unsigned_abs());
         let security = |(listener, tls): (Listener, Option<Arc<Acceptor>>)| {
             let sasl = listener.protocol().has_sasl().then(|| Sasl {
@@ -45,7 +50,7 @@ impl Keys {
                 max_lifetime: (config.sasl.max_reauth_ms > 0).then(|| ms(config.sasl.max_reauth_ms)),
                 failure_delay: ms(config.sasl.failure_delay_ms),
             });
-            Security { tls: tls.inspect(|acceptor| acceptor.report_to(broker.metrics())), sasl }
+            Security { tls: tls.inspect(|acceptor| acceptor.report_to(metrics)), sasl }
         };
         self.listeners.into_iter().map(security).collect()
     }

@@ -34,7 +34,7 @@ pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) 
     let metrics = Metrics::new(config, &[]).map_err(|error| StartError(format!("metrics: {error}")))?;
     metrics.hide_state();
     let reported = Arc::new(Mutex::new(why));
-    let state = State::Waiting { metrics: Arc::new(metrics), why: Arc::clone(&reported) };
+    let state = State::Waiting { metrics: Arc::new(metrics), why: Arc::clone(&reported), member: None };
     let failed = |error: io::Error| StartError(format!("admin.bind = {}: {error}", config.admin.bind));
     // Certificates in the data directory are missing too. The port is never served without its TLS.
     let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| Gate::new(config, tls, None));

@@ -5,14 +5,18 @@ mod cluster;
 mod declared;
 mod declared_access;
 mod fingerprint;
+mod following;
 mod http_ports;
 mod kafka_volume;
+mod leader;
 mod listener_security;
+mod member_ports;
 mod missing_data;
 mod observer;
 mod program;
 mod restart;
 mod serve;
+mod serving;
 mod settings;
 mod shutdown;
 mod sockets;
@@ -105,11 +109,19 @@ pub struct Running {
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
     threads: Threads,
-    leader: Option<cluster::Leader>,
+    leader: Option<leader::Leader>,
     _lock: DirLock,
 }
 
 impl Running {
+    /// Resolves when an operator has asked this broker to hand its cluster's lead over.
+    pub async fn handover_requested(&self) {
+        match &self.leader {
+            Some(leader) => leader.leadership.handover_requested().await,
+            None => std::future::pending().await,
+        }
+    }
+
     pub fn external(&self) -> Option<SocketAddr> {
         self.listening.iter().find(|(name, _)| *name == ListenerName::External).map(|(_, at)| *at)
     }

@@ -5,47 +5,47 @@ use std::time::Duration;
 
 use super::wrong_listener::WrongListener;
 use crate::api::service::Peer;
-use crate::metrics::{AuthenticationResult, Credential};
+use crate::metrics::{AuthenticationResult, Credential, Metrics};
 use crate::net::{CloseReason, Observer};
-use crate::runtime::broker::Broker;
+use crate::runtime::cluster::{Lead, Membership};
+use crate::runtime::fencing::ConnectedClients;
 use crate::wire::Api;
 
 pub(super) struct ConnectionObserver {
-    broker: Arc<Broker>,
-    wrong_listener: WrongListener,
-}
-
-impl ConnectionObserver {
-    pub(super) fn new(broker: Arc<Broker>, wrong_listener: WrongListener) -> Self {
-        Self { broker, wrong_listener }
-    }
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) connected: Arc<ConnectedClients>,
+    pub(super) wrong_listener: WrongListener,
+    /// A follower has a counter of its own, or a forwarded request would be counted on two brokers.
+    pub(super) membership: Option<Arc<Membership>>,
 }
 
 impl Observer for ConnectionObserver {
     fn opened(&self, peer: &Peer) {
-        let metrics = self.broker.metrics();
+        let metrics = &self.metrics;
         metrics.connection_opened(&peer.listener);
-        self.broker.connected().opened(peer.address);
+        self.connected.opened(peer.address);
         self.wrong_listener.check(&peer.listener, peer.address.ip(), metrics);
     }
 
     fn closed(&self, peer: &Peer, end: &CloseReason) {
         if let CloseReason::Denied(denial) = end {
-            self.broker.metrics().connection_refused(denial.labels().1);
+            self.metrics.connection_refused(denial.labels().1);
         }
-        self.broker.metrics().connection_closed(&peer.listener);
-        self.broker.connected().closed(peer.address);
+        self.metrics.connection_closed(&peer.listener);
+        self.connected.closed(peer.address);
     }
 
     fn authenticated(&self, credential: Credential, result: AuthenticationResult) {
-        self.broker.metrics().authenticated(credential, result);
+        self.metrics.authenticated(credential, result);
     }
 
     fn queued(&self, waited: Duration) {
-        self.broker.metrics().request_queued(waited);
+        self.metrics.request_queued(waited);
     }
 
     fn responded(&self, api: Api, elapsed: Duration, _bytes: usize) {
-        self.broker.metrics().request_answered(api.key(), elapsed);
+        if self.membership.as_ref().is_none_or(|membership| membership.lead() == Lead::Own) {
+            self.metrics.request_answered(api.key(), elapsed);
+        }
     }
 }

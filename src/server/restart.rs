@@ -14,12 +14,13 @@ use nix::sys::signal::{SigSet, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
+use super::StartError;
 use super::fingerprint::{DirFingerprint, ServedDir};
 use super::program::same_program;
 use crate::config::OnSyncFailure;
 use crate::engine::Now;
 use crate::store::StoreError;
-use crate::store::cluster::is_deposed;
+use crate::store::cluster::{DEPOSED, is_deposed};
 use crate::store::disk::Disk;
 
 /// An internal variable that counts consecutive restarts.
@@ -112,6 +113,17 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
         OnSyncFailure::Exit | OnSyncFailure::Restart => replace(error, now, fingerprint.as_ref()),
     };
     std::process::exit(code);
+}
+
+/// Replaces the process of a leader that has handed over. It returns only if that fails.
+pub(super) fn follow_again() -> StartError {
+    SIGNALS.exits.store(true, Ordering::SeqCst);
+    if is_stop_requested() {
+        std::process::exit(STOPPED);
+    }
+    tracing::info!("starting over as a follower");
+    replace(&StoreError::Broken(DEPOSED.to_owned()), Now::default(), None);
+    StartError("the broker has handed over, and could not start again as a follower".to_owned())
 }
 
 /// Executes the same program again. Returns an exit code if that fails.

@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -11,13 +11,16 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::startup::{open, stage};
+use super::serving::log_ports;
+use super::startup::{Progress, open, stage};
 use super::threads::thread;
-use super::{Dependencies, Running, StartError, http_ports, missing_data, restart};
-use crate::config::{Config, ListenerName};
+use super::{Dependencies, Running, StartError, missing_data, restart};
+use crate::config::Config;
 
 /// Signals within this time count as one, because a terminal and a parent process may both forward the same signal.
 const DEBOUNCE: Duration = Duration::from_secs(1);
+/// How long a cluster's broker that does not serve as the leader may take to leave, or to recover and then resign.
+const LEAVING: Duration = Duration::from_secs(1);
 
 /// Runs the broker until SIGTERM or SIGINT, then shuts it down cleanly. A second signal interrupts the shutdown.
 pub async fn serve(config: Config, dependencies: Dependencies) -> Result<(), StartError> {
@@ -55,33 +58,35 @@ async fn next((terminate, interrupt): &mut (Signal, Signal)) {
 /// Runs the broker until `stop` completes, then shuts it down.
 async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Output = ()>) -> Result<(), StartError> {
     let reported = config.clone();
-    let is_listening = Arc::new(AtomicBool::new(false));
-    let (mut stop, mut starting) =
-        (pin!(stop), pin!(start_in_background(config, dependencies, Arc::clone(&is_listening))));
-    let running = tokio::select! {
+    let progress = Arc::new(Progress::default());
+    let (mut stop, mut starting) = (pin!(stop), pin!(start_in_background(config, dependencies, Arc::clone(&progress))));
+    let started = tokio::select! {
         biased;
         started = starting.as_mut() => started?,
         () = stop.as_mut() => {
-            // Once a port is open clients may have been served, and the rest of startup is short.
-            if is_listening.load(Ordering::SeqCst) {
-                return starting.await?.stop().await;
-            }
-            tracing::info!(target: "oncelog::server", "stopped before any client was served: the next startup repeats the recovery");
-            return Ok(());
+            progress.is_leaving.store(true, Ordering::Relaxed);
+            let started = match (progress.is_listening.load(Ordering::SeqCst), reported.cluster.is_enabled) {
+                // Once a port is open clients may have been served, and the rest of startup is short.
+                (true, _) => starting.await?,
+                (false, true) => tokio::time::timeout(LEAVING, starting).await.unwrap_or(Ok(None))?,
+                (false, false) => {
+                    tracing::info!(target: "oncelog::server", "stopped before any client was served: the next startup repeats the recovery");
+                    None
+                }
+            };
+            let Some(running) = started else { return Ok(()) };
+            return running.stop().await;
         }
     };
-    let bound: Vec<(ListenerName, u16)> =
-        running.listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
-    // This target is exempt from `log.max_lines_per_second`.
-    for line in reported.listener_summary(&bound) {
-        tracing::info!(target: "oncelog::server", "{line}");
-    }
-    if let Some(at) = running.console {
-        http_ports::announce(at, &reported.console);
-    }
+    let Some(running) = started else { return Ok(()) };
+    log_ports(&reported, &running.listening, running.console);
     tracing::info!(target: "oncelog::server", admin = %running.admin, data_dir = %reported.data_dir.display(), "ready");
-    stop.await;
-    running.stop().await
+    let follows_again = tokio::select! {
+        () = stop => false,
+        () = running.handover_requested() => true,
+    };
+    running.stop().await?;
+    if follows_again { Err(restart::follow_again()) } else { Ok(()) }
 }
 
 /// Starts the broker. After a storage failure it first pauses and waits for the previous data directory.
@@ -91,8 +96,8 @@ async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Outpu
 async fn start_in_background(
     config: Config,
     dependencies: Dependencies,
-    is_listening: Arc<AtomicBool>,
-) -> Result<Running, StartError> {
+    progress: Arc<Progress>,
+) -> Result<Option<Running>, StartError> {
     restart::pause().await;
     if let Some(fingerprint) = restart::previous_data_dir() {
         missing_data::wait_for_data(&config, fingerprint).await?;
@@ -102,7 +107,7 @@ async fn start_in_background(
     let runtime = Handle::current();
     thread("start", move || {
         // The send fails only if the process is exiting.
-        drop(done.send(runtime.block_on(open(config, dependencies, &is_listening).instrument(span))));
+        drop(done.send(runtime.block_on(open(config, dependencies, &progress).instrument(span))));
     })?;
     started.await.map_err(|_| StartError("startup panicked".to_owned()))?
 }

@@ -21,13 +21,11 @@ use crate::store::disk::Disk;
 use crate::store::space::{Space, SpaceLimits};
 use crate::store::this_boot::ThisBoot;
 
-pub(super) const NODE_ID: i32 = 1;
-
 pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {
         partitions: config.topics.default_partitions,
-        node_id: NODE_ID,
-        replication: Replication::Refuse,
+        node_id: config.cluster.node_id,
+        replication: if config.cluster.is_enabled { Replication::Cluster } else { Replication::Refuse },
         case,
         levels: config.broker_levels(),
     }

@@ -11,13 +11,15 @@
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::cluster::Leader;
+use super::leader::Leader;
 use super::{Running, StartError, Threads};
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::retention::SweepMessage;
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a hand-over waits for connections. All clients pause meanwhile, and a request that is cut off is sent again.
+const HANDOVER_DRAIN: Duration = Duration::from_millis(200);
 
 impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
@@ -32,6 +34,7 @@ impl Running {
             Some(leader) => tokio::select! {
                 () = finished => {}
                 () = leader.cut_off() => {}
+                () = tokio::time::sleep(HANDOVER_DRAIN), if leader.has_followers() => {}
             },
         }
         stop_owners(self.threads, self.leader).await

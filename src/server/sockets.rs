@@ -13,24 +13,14 @@ use crate::store::dir_lock::Process;
 
 /// The sockets of the broker, bound but not listening yet.
 pub(super) struct BoundSockets {
+    pub(super) clients: ClientSockets,
+    admin: TcpSocket,
+}
+
+/// Those that a cluster's broker opens only once it can serve clients.
+pub(super) struct ClientSockets {
     listeners: Vec<(ListenerName, TcpSocket)>,
-    admin: AdminPort,
     console: Option<ConsolePort>,
-}
-
-enum AdminPort {
-    Bound(TcpSocket),
-    /// A broker of a cluster answers probes while it follows.
-    Listening(std::net::TcpListener),
-}
-
-impl AdminPort {
-    fn listen(self) -> std::io::Result<std::net::TcpListener> {
-        match self {
-            Self::Bound(socket) => socket.listen(BACKLOG)?.into_std(),
-            Self::Listening(listener) => Ok(listener),
-        }
-    }
 }
 
 const BACKLOG: u32 = 1024;
@@ -41,8 +31,12 @@ fn cannot_listen(error: std::io::Error) -> StartError {
 
 /// The same sockets once clients can connect. They wait in the kernel's backlog until they are accepted.
 pub(super) struct OpenPorts {
-    pub(super) listeners: Vec<(ListenerName, TcpListener)>,
+    pub(super) clients: ClientPorts,
     pub(super) admin: TcpListener,
+}
+
+pub(super) struct ClientPorts {
+    pub(super) listeners: Vec<(ListenerName, TcpListener)>,
     pub(super) console: Option<(TcpListener, SocketAddr)>,
 }
 
@@ -68,42 +62,68 @@ impl BoundSockets {
             limit_send_buffer(&socket, config.memory.limit_bytes);
             listeners.push((name.clone(), socket));
         }
-        let admin = AdminPort::Bound(bind("admin.bind", &config.admin.bind)?);
-        Ok(Self { listeners, admin, console: ConsolePort::bind(&config.console)? })
+        let admin = bind("admin.bind", &config.admin.bind)?;
+        Ok(Self { clients: ClientSockets { listeners, console: ConsolePort::bind(&config.console)? }, admin })
     }
 
+    /// Opens the admin port ahead of the others.
+    pub(super) fn listen_on_admin(self) -> Result<(ClientSockets, TcpListener), StartError> {
+        Ok((self.clients, self.admin.listen(BACKLOG).map_err(cannot_listen)?))
+    }
+
+    pub(super) fn listen(self) -> Result<OpenPorts, StartError> {
+        let (clients, admin) = self.listen_on_admin()?;
+        Ok(OpenPorts { clients: clients.listen()?, admin })
+    }
+}
+
+impl ClientSockets {
     pub(super) fn has_console(&self) -> bool {
         self.console.is_some()
     }
 
-    /// Returns the values of Kafka's `listeners` and `advertised.listeners` settings.
-    pub(super) fn addresses(&self, config: &Config) -> Result<(String, String), StartError> {
-        let (mut bound, mut advertised) = (Vec::new(), Vec::new());
-        for (name, socket) in &self.listeners {
-            let at = socket.local_addr().map_err(|error| StartError(format!("{}: {error}", name.as_str())))?;
-            let kafka_name = name.as_str().to_uppercase();
-            advertised.extend(
-                config.listener(name).map(|listener| format!("{kafka_name}://{}", listener.advertised.at(at.port()))),
-            );
-            bound.push(format!("{kafka_name}://{at}"));
-        }
-        Ok((bound.join(","), advertised.join(",")))
+    /// Returns the address that each listener is bound to.
+    pub(super) fn addresses(&self) -> Result<Vec<(ListenerName, SocketAddr)>, StartError> {
+        let address = |(name, socket): &(ListenerName, TcpSocket)| match socket.local_addr() {
+            Ok(at) => Ok((name.clone(), at)),
+            Err(error) => Err(StartError(format!("{}: {error}", name.as_str()))),
+        };
+        self.listeners.iter().map(address).collect()
     }
 
-    /// Opens the admin port ahead of the others, and returns a second handle on it.
-    pub(super) fn listen_on_admin(self) -> Result<(Self, TcpListener), StartError> {
-        let listener = self.admin.listen().map_err(cannot_listen)?;
-        let early = listener.try_clone().and_then(TcpListener::from_std).map_err(cannot_listen)?;
-        Ok((Self { admin: AdminPort::Listening(listener), ..self }, early))
-    }
-
-    pub(super) fn listen(self) -> Result<OpenPorts, StartError> {
+    pub(super) fn listen(self) -> Result<ClientPorts, StartError> {
         let mut listeners = Vec::new();
         for (name, socket) in self.listeners {
             listeners.push((name, socket.listen(BACKLOG).map_err(cannot_listen)?));
         }
-        let admin = self.admin.listen().and_then(TcpListener::from_std).map_err(cannot_listen)?;
-        Ok(OpenPorts { listeners, admin, console: self.console.map(ConsolePort::listen).transpose()?.flatten() })
+        Ok(ClientPorts { listeners, console: self.console.map(ConsolePort::listen).transpose()?.flatten() })
+    }
+}
+
+/// Returns the port that each listener is bound to.
+pub(super) fn ports(listening: &[(ListenerName, SocketAddr)]) -> Vec<(ListenerName, u16)> {
+    listening.iter().map(|(name, at)| (name.clone(), at.port())).collect()
+}
+
+/// Returns what each listener advertises.
+pub(super) fn advertised(config: &Config, listening: &[(ListenerName, SocketAddr)]) -> Vec<(ListenerName, HostPort)> {
+    let of =
+        |(name, at): &(ListenerName, SocketAddr)| Some((name.clone(), config.listener(name)?.advertised.at(at.port())));
+    listening.iter().filter_map(of).collect()
+}
+
+/// Formats addresses like Kafka's `listeners` and `advertised.listeners` settings.
+pub(super) fn as_property(addresses: &[(ListenerName, impl std::fmt::Display)]) -> String {
+    let all = addresses.iter().map(|(name, address)| format!("{}://{address}", name.as_str().to_uppercase()));
+    all.collect::<Vec<String>>().join(",")
+}
+
+/// Opens `cluster.bind`. Without that setting any port will do, because members learn it from the database.
+pub(super) fn listen_for_tunnels(config: &Config) -> Result<TcpListener, StartError> {
+    let listen = |at: &HostPort| bind("cluster.bind", at)?.listen(BACKLOG).map_err(cannot_listen);
+    match listen(&config.cluster.bind) {
+        Err(_) if !config.given.contains("cluster.bind") => listen(&HostPort::new(&config.cluster.bind.host, 0)),
+        listening => listening,
     }
 }
 

@@ -16,27 +16,29 @@
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
 //!
-//! In cluster mode, steps 3 and 4 are replaced: the broker answers on its admin port and follows the cluster's journal until
-//! it may lead (`cluster.rs`). It confirms what recovery has changed before step 7.
+//! In cluster mode, steps 3 and 4 are replaced: the broker follows the cluster's journal until it may lead (`following.rs`),
+//! and meanwhile passes its clients on to the leader (`member_ports.rs`). It confirms what recovery has changed before step 7.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 use tracing::Span;
 
-use super::cluster::{self, BackEnds, Leader, NoLead, Status};
+use super::cluster::{self, BackEnds};
+use super::following::{Member, NoLead};
 use super::http_ports::HttpTls;
+use super::leader::Leader;
 use super::listener_security::Keys;
-use super::observer::ConnectionObserver;
-use super::settings::{NODE_ID, PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
+use super::member_ports::ClusterPorts;
+use super::serving::{Serving, Shared};
+use super::settings::{PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
 use super::shutdown::stop_owners;
-use super::sockets::{BoundSockets, OpenPorts, Ports};
+use super::sockets::{self, BoundSockets, Ports};
 use super::threads::on_thread;
-use super::wrong_listener::WrongListener;
 use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, restart};
 use crate::api::{self, Ctx, Handlers};
 use crate::clock::Clock;
@@ -48,11 +50,11 @@ use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::{SortedMap, TopicId};
-use crate::http::admin::{Ops, State};
+use crate::http::admin::{self, Ops};
 use crate::http::console;
 use crate::metrics::Metrics;
-use crate::net::{NetLimits, Network};
 use crate::runtime::broker::{Broker, Identity};
+use crate::runtime::cluster::Leadership;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
 use crate::runtime::events::{Events, TxnTracer};
@@ -82,24 +84,40 @@ use crate::wire::Api;
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
-/// Starts a broker. When this returns, clients are served.
-pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running, StartError> {
-    open(config, dependencies, &AtomicBool::new(false)).await
+/// What a startup and its process tell each other.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// Set just before a broker that is not a follower opens its first port for clients.
+    pub(super) is_listening: AtomicBool,
+    /// Asks a follower to leave its cluster.
+    pub(super) is_leaving: Arc<AtomicBool>,
 }
 
-/// Runs all steps. It sets `is_listening` just before the first port opens.
+/// A follower runs on a thread, which must not outlive a startup that is given up.
+impl Drop for Progress {
+    fn drop(&mut self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Starts a broker. When this returns, clients are served, in cluster mode by this broker as the leader.
+pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running, StartError> {
+    open(config, dependencies, &Progress::default()).await?.ok_or_else(|| StartError("the broker has left".to_owned()))
+}
+
+/// Runs all steps. Returns `None` if a follower has left as it was asked to.
 pub(super) async fn open(
     config: Config,
     dependencies: Dependencies,
-    is_listening: &AtomicBool,
-) -> Result<Running, StartError> {
+    progress: &Progress,
+) -> Result<Option<Running>, StartError> {
     let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces, back_ends } = dependencies;
     let config = Arc::new(config);
 
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;
-    let (bound, advertised) = sockets.addresses(&config)?;
-    let history = sockets.has_console().then(|| console::history(&config, &clock));
+    let listening = sockets.clients.addresses()?;
+    let history = sockets.clients.has_console().then(|| console::history(&config, &clock));
 
     // 2. Lock the data directory and read the keys.
     kafka_volume::refuse(&config.data_dir)?;
@@ -115,26 +133,31 @@ pub(super) async fn open(
     let keys = Keys::open(&config, clock.clone()).await?;
 
     // 3 to 7. Open meta.db or take the lead, recover, and start the threads.
+    let shared = Shared { metrics: new_metrics(&config)?, connected: Arc::default() };
     let inputs = Inputs {
         config: Arc::clone(&config),
         clock: clock.clone(),
+        shared: shared.clone(),
         wrap_store,
         traces: traces.clone(),
         history: history.clone(),
     };
-    let (ports, recovered, mut leader) = match config.cluster.is_enabled {
-        false => {
-            let ports = open_if_empty(sockets, &config.data_dir, is_listening)?;
-            let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
-            (ports, recover(inputs, data_dir, new_metrics(&config)?)?, None)
-        }
-        true => Box::pin(take_over(inputs, (back_ends, wrap_disk), (sockets, &http_tls), &on_broken)).await?,
+    let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
+        let is_leaving = Arc::clone(&progress.is_leaving);
+        let mut ports = Box::new(ClusterPorts::new((&config, &clock), &shared, sockets, (keys, http_tls), is_leaving)?);
+        let lead = take_over(ports.member.clone(), inputs, (back_ends, wrap_disk), &on_broken);
+        let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else { return Ok(None) };
+        (Waiting::Member(ports, Arc::clone(&leader.leadership)), recovered, Some(leader))
+    } else {
+        let ports = open_if_empty(sockets, &config.data_dir, &progress.is_listening)?;
+        let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
+        (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir)?, None)
     };
     let (threads, broker) = start_owners(&config, clock, recovered, on_broken)?;
     leader.iter_mut().try_for_each(|leader| leader.serve(broker.router()))?;
     let mut broker = broker.with_leadership(leader.as_ref().map(|leader| Arc::clone(&leader.leadership)));
-    broker.set_property("listeners", bound);
-    broker.set_property("advertised.listeners", advertised);
+    broker.set_property("listeners", sockets::as_property(&listening));
+    broker.set_property("advertised.listeners", sockets::as_property(&sockets::advertised(&config, &listening)));
     let broker = Arc::new(broker);
 
     // 8. Apply the declarations.
@@ -144,45 +167,42 @@ pub(super) async fn open(
     }
 
     // 9. Listen.
-    is_listening.store(true, Ordering::SeqCst);
-    let started = Started { config, broker, traces, history, threads, leader, lock };
-    accept(started, ports.open()?, keys, http_tls)
-}
-
-/// A broker that has everything but its open ports.
-struct Started {
-    config: Arc<Config>,
-    broker: Arc<Broker>,
-    traces: Option<Arc<Traces>>,
-    history: Option<Arc<History>>,
-    threads: Threads,
-    leader: Option<Leader>,
-    lock: DirLock,
-}
-
-/// Step 9: starts the tasks that accept connections.
-fn accept(started: Started, ports: OpenPorts, keys: Keys, http_tls: HttpTls) -> Result<Running, StartError> {
-    let Started { config, broker, traces, history, threads, leader, lock } = started;
-    let (stop, stopping) = watch::channel(false);
-    let mut tasks = JoinSet::new();
-    let OpenPorts { listeners, admin, console } = ports;
-    let (console, console_at) = console.unzip();
-    let mut listening = Vec::new();
-    for (name, listener) in &listeners {
-        let at = listener.local_addr().map_err(|error| StartError(format!("{}: {error}", name.as_str())))?;
-        listening.push((name.clone(), at));
-    }
-    let bound: Vec<(ListenerName, u16)> = listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
-    let network = network(&config, &broker, &bound, traces.clone());
-    for ((name, listener), security) in listeners.into_iter().zip(keys.into_security(&config, &broker)) {
-        tasks.spawn(crate::net::serve(listener, name, security, Arc::clone(&network), stopping.clone()));
-    }
-    let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
-    let ops = Ops::new(Arc::clone(&broker), config, bound, traces, history);
-    http_tls.serve(admin, console, Arc::new(ops), network, &mut tasks, stopping);
+    progress.is_listening.store(true, Ordering::SeqCst);
+    let ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), history);
+    let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, (shared, traces))?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
     broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
-    Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, tasks, threads, leader, _lock: lock })
+    Ok(Some(Running { listening, admin, console, broker, stop, tasks, threads, leader, _lock: lock }))
+}
+
+/// The ports while the broker recovers.
+enum Waiting {
+    Single(Box<(Ports, Keys, HttpTls)>),
+    Member(Box<ClusterPorts>, Arc<Leadership>),
+}
+
+/// Step 9: builds the request handlers, and passes the connections of all ports to them.
+fn accept(
+    waiting: Waiting,
+    listening: Vec<(ListenerName, SocketAddr)>,
+    ops: Ops,
+    (shared, traces): (Shared, Option<Arc<Traces>>),
+) -> Result<Serving, StartError> {
+    let advertised = sockets::advertised(&ops.config, &listening).into_iter();
+    let advertised = advertised.map(|(name, address)| (name, address.host, address.port)).collect();
+    let ctx = Ctx { broker: Arc::clone(&ops.broker), config: Arc::clone(&ops.config), advertised };
+    let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
+    let (ops, handlers) = (Arc::new(ops), Arc::new(handlers));
+    let mut serving = match waiting {
+        Waiting::Member(ports, leadership) => ports.lead(&ops, handlers, leadership)?,
+        Waiting::Single(parts) => {
+            let (ports, keys, http_tls) = *parts;
+            Serving::single_node(ports.open()?, listening, (keys, http_tls), (&ops, handlers), shared)?
+        }
+    };
+    serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));
+    serving.spawn(|stopping| admin::open_queued_partitions(ops, stopping));
+    Ok(serving)
 }
 
 /// Step 2: locks the data directory against a second broker.
@@ -242,6 +262,7 @@ enum RowStore {
 struct Inputs {
     config: Arc<Config>,
     clock: Clock,
+    shared: Shared,
     wrap_store: Wrap<Box<dyn CoordinatorStore>>,
     traces: Option<Arc<Traces>>,
     history: Option<Arc<History>>,
@@ -254,32 +275,27 @@ fn new_metrics(config: &Config) -> Result<Arc<Metrics>, StartError> {
     Ok(Arc::new(metrics))
 }
 
-/// Steps 3 to 6 in cluster mode. Only the admin port is open meanwhile.
+/// Steps 3 to 6 in cluster mode. Returns `None` if the broker has left before it came to lead.
 async fn take_over(
+    member: Member,
     inputs: Inputs,
     (back_ends, wrap_disk): (Option<BackEnds>, Wrap<Arc<dyn Disk>>),
-    (sockets, http_tls): (BoundSockets, &HttpTls),
     on_broken: &OnBroken,
-) -> Result<(Ports, Recovered, Option<Leader>), StartError> {
-    let back_ends = back_ends.map_or_else(|| BackEnds::of(&inputs.config.cluster).map_err(StartError), Ok)?;
-    let (metrics, status) = (new_metrics(&inputs.config)?, Status::new());
-    let (sockets, admin) = sockets.listen_on_admin()?;
-    let waiting = State::Waiting { metrics: Arc::clone(&metrics), why: Arc::clone(&status.0) };
-    let _serving = http_tls.serve_waiting(admin, &inputs.config, waiting);
+) -> Result<Option<(Recovered, Leader)>, StartError> {
+    let back_ends = back_ends.map_or_else(|| BackEnds::of(&member.config.cluster).map_err(StartError), Ok)?;
     // The back ends block, which async code must not.
     let lead = move || {
-        let config = Arc::clone(&inputs.config);
-        let writer = cluster::follow(&config, back_ends, (&inputs.clock, &metrics), &status)?;
-        let mut leader = Leader::start(Arc::clone(&writer), &config, (&inputs.clock, &metrics), &status)?;
-        let recovered =
-            open_cluster(&config, &writer, wrap_disk).and_then(|data_dir| recover(inputs, data_dir, metrics));
-        match recovered.and_then(|recovered| leader.finish_recovery(&config, &status).map(|()| recovered)) {
+        let (writer, config) = (member.follow(back_ends)?, &member.config);
+        let mut leader = Leader::start(Arc::clone(&writer), &member)?;
+        let recovered = open_cluster(config, &writer, wrap_disk).and_then(|data_dir| recover(inputs, data_dir));
+        match recovered.and_then(|recovered| leader.finish_recovery(config).map(|()| recovered)) {
             Ok(recovered) => Ok((recovered, leader)),
             Err(error) => Err(writer.check().map_or_else(NoLead::from, |()| error.into())),
         }
     };
     match on_thread("follow", lead).await? {
-        Ok((recovered, leader)) => Ok((Ports::Bound(sockets), recovered, Some(leader))),
+        Ok(led) => Ok(Some(led)),
+        Err(NoLead::Left) => Ok(None),
         Err(NoLead::Stop(error)) => Err(error),
         Err(NoLead::Restart(error)) => {
             on_broken(&error);
@@ -361,13 +377,15 @@ struct Recovered {
 }
 
 /// Steps 4 to 6: brings `meta.db` and the logs into agreement.
-fn recover(inputs: Inputs, data_dir: DataDir, metrics: Arc<Metrics>) -> Result<Recovered, StartError> {
-    let (Inputs { config, clock, wrap_store, traces, history }, DataDir { disk, space, rows, boot, flush_rows }) =
-        (inputs, data_dir);
-    let config = &*config;
+fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
+    let (
+        Inputs { config, clock, shared, wrap_store, traces, history },
+        DataDir { disk, space, rows, boot, flush_rows },
+    ) = (inputs, data_dir);
+    let (config, Shared { metrics, connected }) = (&*config, shared);
     let span = stage(traces.as_ref(), "recover");
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
-    let events = Events::new(Arc::clone(&metrics)).with_tracer(tracer).with_history(history);
+    let events = Events::new(Arc::clone(&metrics)).with_connected(connected).with_tracer(tracer).with_history(history);
     let defaults = defaults(config, case_of(&*disk)?);
     defaults.levels.check().map_err(StartError)?;
     let settings = CoordinatorSettings::new(config, boot.starts.current(), defaults.clone());
@@ -485,7 +503,7 @@ fn start_owners(
     threads.spawn_sleepers(config, &clock, disk)?;
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
-    let identity = Identity { cluster_id, node_id: NODE_ID, incarnation };
+    let identity = Identity { cluster_id, node_id: config.cluster.node_id, incarnation };
     let broker = Broker::new(router, clock, identity, defaults, &config.memory);
     Ok((threads, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
 }
@@ -498,24 +516,6 @@ fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
         "faults.enabled: any client that reaches admin.bind can make this broker fail and delete all its data"
     );
     Some(Arc::new(Faults::new(Arc::clone(metrics))))
-}
-
-/// Step 9: builds the request handlers and the network layer. `bound` holds the actual port of each listener.
-fn network(
-    config: &Arc<Config>,
-    broker: &Arc<Broker>,
-    bound: &[(ListenerName, u16)],
-    traces: Option<Arc<Traces>>,
-) -> Arc<Network> {
-    let mut advertised = Vec::new();
-    for (name, port) in bound {
-        let address = config.listener(name).map(|listener| listener.advertised.at(*port));
-        advertised.extend(address.map(|address| (name.clone(), address.host, address.port)));
-    }
-    let ctx = Ctx { broker: Arc::clone(broker), config: Arc::clone(config), advertised };
-    let observer = Arc::new(ConnectionObserver::new(Arc::clone(broker), WrongListener::new(config, bound)));
-    let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
-    Network::new(Arc::new(handlers), observer, NetLimits::new(config))
 }
 
 /// Returns the span for a stage of startup, if tracing is enabled.

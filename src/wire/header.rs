@@ -54,6 +54,19 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
     cursor.i32()
 }
 
+/// Builds the length prefix and header with which a request's body is sent on. Returns `None` if a length overflows.
+pub fn request_head(api: Api, version: i16, header: &RequestHeader, body_bytes: usize) -> Option<Vec<u8>> {
+    let (mut head, client_id) = (Vec::new(), header.client_id.as_deref());
+    head.put_i16(api.key());
+    head.put_i16(version);
+    head.put_i32(header.correlation_id);
+    head.put_i16(client_id.map_or(Ok(-1), |id| i16::try_from(id.len())).ok()?);
+    head.put_slice(client_id.unwrap_or_default().as_bytes());
+    head.put_bytes(0, api.is_flexible(version).into());
+    let length = i32::try_from(head.len().checked_add(body_bytes)?).ok()?;
+    Some([&length.to_be_bytes(), head.as_slice()].concat())
+}
+
 /// Appends the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
 pub fn put_response(out: &mut Vec<u8>, api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<()> {
     let tags = api.has_response_tags(version);

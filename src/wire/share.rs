@@ -3,11 +3,11 @@
 
 use bytes::{BufMut, Bytes};
 
-use super::Api;
 use super::cursor::{Cursor, Malformed, Width};
 use super::fetch_response::Writer;
+use super::{Api, codes};
 use crate::engine::group::share::{AckBatch, Acquired};
-use crate::engine::{Offset, TopicId};
+use crate::engine::{Offset, Refusal, TopicId};
 
 /// A ShareFetch or ShareAcknowledge request. A null id reads as empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -136,9 +136,10 @@ impl SharedRecords {
             put_error(out, self.error_code);
         }
         put_error(out, self.ack_code);
-        // The id and epoch of the current leader, which matter only when it is another broker.
-        out.head.put_i32(0);
-        out.head.put_i32(0);
+        // The id and epoch of the current leader. A follower names none, so that the client asks for metadata.
+        let unknown = if self.error_code == codes::code(Refusal::NotLeaderOrFollower) { -1 } else { 0 };
+        out.head.put_i32(unknown);
+        out.head.put_i32(unknown);
         out.tags();
         if is_fetch {
             out.count(Some(self.records.len()));

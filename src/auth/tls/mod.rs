@@ -1,6 +1,7 @@
 //! TLS 1.2 and 1.3 from PEM files, for the broker's ports and for its own clients.
 
 mod client;
+mod members;
 mod metered;
 mod server;
 
@@ -13,6 +14,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 pub use client::{ClientStream, Trust, client_config, connect};
+pub use members::{Fingerprint, MemberKey};
 pub use metered::Metered;
 pub use server::{Acceptor, ServerFiles, ServerStream};
 

@@ -1,6 +1,8 @@
-//! `oncelog cluster`: these commands talk to the database and the bucket themselves, so they work while no broker does.
+//! `oncelog cluster`: except for those in `lead`, these commands talk to the database and the bucket themselves, so they
+//! work while no broker does.
 
 mod checks;
+pub mod lead;
 mod moving;
 mod progress;
 mod status;
@@ -14,6 +16,7 @@ use super::doctor::{DoctorError, Report};
 use super::{size, values};
 use crate::clock::Clock;
 use crate::config::Config;
+use crate::http::admin_client::AdminPort;
 use crate::server::BackEnds;
 use crate::store::cluster::{Progress, RestoreRequest, Setup, leave, restore};
 use crate::store::dir_lock::DirLock;
@@ -33,7 +36,7 @@ pub struct Cluster {
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ClusterCommand {
-    /// Show the leader, the journal and the checkpoints (default)
+    /// Show the members, the journal and the checkpoints (default)
     Status {
         /// Print JSON
         #[arg(long)]
@@ -41,6 +44,10 @@ pub enum ClusterCommand {
     },
     /// Check that the database and the bucket can be used; exit 0 if they can
     Doctor,
+    /// Make the leader resign and start over as a follower, and wait until another broker leads
+    Handover(lead::ViaAdmin),
+    /// Raise the cluster's format once all brokers know a newer one; a rollback is impossible afterwards
+    Upgrade(lead::ViaAdmin),
     /// Start a new journal from the bucket, after the database was lost or the cluster was halted
     Restore(Restore),
     /// Halt the cluster and move all that its database has to the bucket, before a restore into another database
@@ -65,9 +72,24 @@ pub struct Restore {
     pub force: bool,
 }
 
+/// Takes an admin port and the operator's name.
+type AdminCommand = fn(&AdminPort, &str) -> Result<String, String>;
+
 impl Cluster {
+    /// Returns the arguments and the work of a command that needs a running broker.
+    pub fn via_admin(&self) -> Option<(&lead::ViaAdmin, AdminCommand)> {
+        if let Some(ClusterCommand::Handover(args)) = &self.subcommand {
+            return Some((args, lead::hand_over));
+        }
+        if let Some(ClusterCommand::Upgrade(args)) = &self.subcommand { Some((args, lead::upgrade)) } else { None }
+    }
+
+    /// Runs any other command.
     pub fn run(&self, config: &Config, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
         let text = match &self.subcommand {
+            Some(ClusterCommand::Handover(_) | ClusterCommand::Upgrade(_)) => {
+                Err("this needs an admin port".to_owned())
+            }
             None => status::show(config, false),
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
             Some(ClusterCommand::Restore(args)) => args.run(config),

@@ -9,7 +9,7 @@ use crate::cli::table::{json, table};
 use crate::config::Config;
 use crate::server::{BackEnds, open_database};
 use crate::store::cluster::backend::{SharedJournal, Unavailable};
-use crate::store::cluster::members::{Description, halted_advice};
+use crate::store::cluster::members::{Contact, Description, halted_advice};
 use crate::store::cluster::{Bucket, BucketUsage};
 
 #[derive(Serialize)]
@@ -37,6 +37,32 @@ struct Member {
     is_leader: bool,
     release: String,
     group: i64,
+    /// `warm`, `cold` or `joining`.
+    state: &'static str,
+    lag_ms: i64,
+    /// The highest format that its release knows.
+    format: u8,
+    rack: Option<String>,
+    addresses: Vec<String>,
+}
+
+impl Member {
+    fn of(member: Description) -> Self {
+        let Description { node: node_id, leads: is_leader, position: group, release, format, condition, .. } = member;
+        let Contact { rack, listeners, .. } = member.contact.unwrap_or_default();
+        let (state, lag_ms) = (condition.standing.as_str(), condition.lag_ms);
+        let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();
+        Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses }
+    }
+
+    fn text(&self) -> String {
+        let Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses } = self;
+        let mut parts = vec![format!("node {node_id}, oncelog {release}, at group {group}")];
+        parts.extend((!is_leader).then(|| format!("{state}, {lag_ms} ms behind")));
+        parts.push(format!("knows format {format}"));
+        parts.extend(rack.iter().map(|rack| format!("rack {rack}")).chain(addresses.iter().cloned()));
+        parts.join(", ")
+    }
 }
 
 #[derive(Serialize)]
@@ -84,12 +110,8 @@ fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Opt
 fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unavailable> {
     let identity = journal.identity()?.ok_or_else(|| Unavailable("the database holds no cluster".to_owned()))?;
     let (roster, bounds) = (journal.announce(None, false)?, journal.bounds()?);
-    let members = roster.members.iter().filter_map(|member| {
-        let Description { leads, position, release, .. } = Description::of(member)?;
-        Some(Member { node_id: member.node, is_leader: leads, release, group: position })
-    });
     let database = Database {
-        members: members.collect(),
+        members: Description::all(&roster).into_iter().map(Member::of).collect(),
         halted: roster.halted,
         has_synchronous_standby: roster.has_synchronous_standby,
         first_group: bounds.first.number,
@@ -114,12 +136,7 @@ impl Status {
         if let Some(Database { members, first_group, last_group, journal_bytes, has_synchronous_standby, .. }) =
             &self.database
         {
-            for Member { node_id, is_leader, release, group } in members {
-                row(
-                    if *is_leader { "leader" } else { "follower" },
-                    format!("node {node_id}, oncelog {release}, at group {group}"),
-                );
-            }
+            members.iter().for_each(|member| row(if member.is_leader { "leader" } else { "follower" }, member.text()));
             row("journal", format!("groups {first_group} to {last_group}, {}", size::decimal(*journal_bytes)));
             row("standby", if *has_synchronous_standby { "synchronous" } else { "none is synchronous" }.to_owned());
         }

@@ -12,7 +12,7 @@ use crate::engine::catalog::names::Case;
 pub struct Defaults {
     /// `num.partitions`.
     pub partitions: i32,
-    /// The id of the only broker (M-203).
+    /// The id of this broker (M-203).
     pub node_id: i32,
     pub replication: Replication,
     pub levels: BrokerLevels,
@@ -26,6 +26,8 @@ pub enum Replication {
     Refuse,
     /// The topic gets one replica, and the response reports that.
     Clamp,
+    /// All members of the cluster count as replicas of everything, so any factor and any node id is accepted.
+    Cluster,
 }
 
 /// The broker configs under Kafka's names, by source. Earlier fields override later ones.

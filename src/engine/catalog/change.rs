@@ -62,12 +62,12 @@ impl Catalog {
             ResourceKind::Topic => self.check_topic(name, change, defaults).map(Some),
             ResourceKind::Broker => {
                 if !name.is_empty() {
-                    check_own_id(name, defaults.node_id)?;
+                    check_own_id(name, defaults)?;
                 }
                 check_broker(&change.alterations()?).map(|()| None)
             }
             ResourceKind::BrokerLogger => {
-                check_own_id(name, defaults.node_id)?;
+                check_own_id(name, defaults)?;
                 check_logger(change).map(|()| None)
             }
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {

@@ -278,7 +278,7 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogE
             );
             Err(CatalogError::new(Refusal::InvalidReplicationFactor, message))
         }
-        Replication::Refuse | Replication::Clamp => Ok(partitions),
+        Replication::Refuse | Replication::Clamp | Replication::Cluster => Ok(partitions),
     }
 }
 
@@ -295,7 +295,7 @@ fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Cat
         if !numbers.insert(*number) {
             return Err(bad_assignment(format!("Partition {number} is assigned twice.")));
         }
-        check_brokers(brokers, defaults.node_id)?;
+        check_brokers(brokers, defaults)?;
     }
     // The set is sorted, and must be exactly 0 to n - 1.
     if (0..).zip(&numbers).any(|(expected, number)| expected != *number) {
@@ -314,9 +314,11 @@ fn bad_assignment(message: String) -> CatalogError {
 }
 
 /// Validates one partition's replicas. On a single broker the list must be exactly that broker (M-224).
-pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), CatalogError> {
+pub(super) fn check_brokers(brokers: &[i32], defaults: &Defaults) -> Result<(), CatalogError> {
+    let node_id = defaults.node_id;
     match brokers {
         [only] if *only == node_id => Ok(()),
+        [_, ..] if defaults.replication == Replication::Cluster && brokers.iter().all(|id| *id >= 0) => Ok(()),
         [] => Err(bad_assignment("A partition is assigned to no broker.".to_owned())),
         _ => match brokers.iter().find(|broker| **broker != node_id) {
             Some(unknown) => Err(bad_assignment(format!("The broker {unknown} is not registered."))),

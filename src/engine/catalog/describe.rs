@@ -173,11 +173,11 @@ impl Catalog {
             }
             ResourceKind::Broker if name.is_empty() => Ok(describe_all_brokers(KeyFilter(keys), defaults)),
             ResourceKind::Broker => {
-                check_own_id(name, defaults.node_id)?;
-                Ok(describe_broker(KeyFilter(keys), defaults))
+                let node_id = check_own_id(name, defaults)?;
+                Ok(describe_broker(KeyFilter(keys), &Defaults { node_id, ..defaults.clone() }))
             }
             // There are no loggers to report, because clients cannot read or set the log level.
-            ResourceKind::BrokerLogger => check_own_id(name, defaults.node_id).map(|()| Vec::new()),
+            ResourceKind::BrokerLogger => check_own_id(name, defaults).map(|_| Vec::new()),
             // The catalog has no configs of these resources. As in Kafka, any non-empty name is accepted.
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(CatalogError::new(Refusal::InvalidRequest, "The resource has no name."))
@@ -187,9 +187,13 @@ impl Catalog {
     }
 }
 
-pub(super) fn check_own_id(name: &str, node_id: i32) -> Result<(), CatalogError> {
-    if name.parse() == Ok(node_id) {
-        return Ok(());
+/// Returns the id. A cluster's leader answers for every member.
+pub(super) fn check_own_id(name: &str, defaults: &Defaults) -> Result<i32, CatalogError> {
+    let node_id = defaults.node_id;
+    if let Ok(named @ 0..) = name.parse()
+        && (named == node_id || defaults.replication == super::Replication::Cluster)
+    {
+        return Ok(named);
     }
     let message = format!("This broker's id is {node_id}, not '{}'.", excerpt(name));
     Err(CatalogError::new(Refusal::InvalidRequest, message))

@@ -63,7 +63,7 @@ impl Catalog {
             let message = format!("{added} partition(s) are added, but {} are assigned.", assignments.len());
             return Err(CatalogError::new(Refusal::InvalidReplicaAssignment, message));
         }
-        assignments.iter().try_for_each(|brokers| check_brokers(brokers, defaults.node_id))?;
+        assignments.iter().try_for_each(|brokers| check_brokers(brokers, defaults))?;
         Ok(added)
     }
 

@@ -43,6 +43,17 @@ pub struct LoadedRows {
     pub subscriptions: Vec<(String, Arc<Subscription>)>,
 }
 
+impl LoadedRows {
+    /// Moves the ACLs, credentials, quotas and subscriptions into a snapshot.
+    pub fn take_access(&mut self) -> Access {
+        let mut access = Access::of(self.acls.drain(..), self.credentials.drain(..));
+        access.set_secret(self.salt_secret.take());
+        self.quotas.drain(..).for_each(|(entity, rates)| access.quotas.set(entity, rates));
+        self.subscriptions.drain(..).for_each(|(name, subscription)| access.subscriptions.set(name, subscription));
+        access
+    }
+}
+
 /// How a transaction that is open in a partition's log relates to the coordinator's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reconciled {
@@ -57,13 +68,9 @@ pub enum Reconciled {
 
 impl CoordinatorState {
     /// Builds the state from the stored rows. Transaction timeouts restart at `now`, unlike in Kafka (T-704).
-    pub fn load(loaded: LoadedRows, groups: &GroupConfig, now: Now) -> Self {
-        let mut coordinator = Self { catalog: Arc::new(Catalog::of(loaded.topics)), ..Self::default() };
-        let mut access = Access::of(loaded.acls, loaded.credentials);
-        access.set_secret(loaded.salt_secret);
-        loaded.quotas.into_iter().for_each(|(entity, rates)| access.quotas.set(entity, rates));
-        loaded.subscriptions.into_iter().for_each(|(name, subscription)| access.subscriptions.set(name, subscription));
-        coordinator.access = Arc::new(access);
+    pub fn load(mut loaded: LoadedRows, groups: &GroupConfig, now: Now) -> Self {
+        let access = Arc::new(loaded.take_access());
+        let mut coordinator = Self { catalog: Arc::new(Catalog::of(loaded.topics)), access, ..Self::default() };
         let counters = IdCounters { next_producer_id: loaded.id_counters.producer_ids_end, ..loaded.id_counters };
         coordinator.id_counters.put((), counters);
         for (part, row) in loaded.parts {

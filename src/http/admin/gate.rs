@@ -10,12 +10,13 @@ use hyper::{Method, Request, StatusCode};
 use crate::auth::tls::Acceptor;
 use crate::auth::{Passwords, same_secret};
 use crate::config::{self, AdminAuth, ClientAuth, Config, Listener, Tls};
-use crate::engine::access::{Permissions, Principal};
+use crate::engine::access::{Access, Permissions, Policy, Principal};
 use crate::http::ApiError;
 use crate::http::attempts::Attempts;
 use crate::http::caller::{Caller, Identity};
 use crate::http::connections::Remote;
 use crate::http::origin::{has_local_peer, has_own_host, header, is_from_browser, is_from_other_page, is_loopback};
+use crate::runtime::access::policy_of;
 use crate::runtime::broker::Broker;
 
 /// The admin port's TLS and authentication.
@@ -23,7 +24,8 @@ pub(crate) struct Gate {
     pub(super) settings: config::Admin,
     pub(super) tls: Option<Arc<Acceptor>>,
     requires: Requirement,
-    broker: Option<Arc<Broker>>,
+    access: Box<dyn Fn() -> Option<Arc<Access>> + Send + Sync>,
+    policy: Option<Policy>,
     attempts: Attempts,
 }
 
@@ -55,8 +57,18 @@ impl Requirement {
 impl Gate {
     /// Without a broker there are neither users nor ACLs, and only the token is accepted.
     pub(crate) fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
-        let requires = Requirement::of(config);
-        Self { settings: config.admin.clone(), tls, requires, broker, attempts: Attempts::new("admin", config) }
+        Self::with_users(config, tls, move || broker.as_ref().map(|broker| broker.access()))
+    }
+
+    /// `access` returns the current users and ACLs, if there are any yet.
+    pub(crate) fn with_users(
+        config: &Config,
+        tls: Option<Arc<Acceptor>>,
+        access: impl Fn() -> Option<Arc<Access>> + Send + Sync + 'static,
+    ) -> Self {
+        let (requires, policy, attempts) =
+            (Requirement::of(config), policy_of(&config.acl), Attempts::new("admin", config));
+        Self { settings: config.admin.clone(), tls, requires, access: Box::new(access), policy, attempts }
     }
 
     pub(super) fn is_secured(&self) -> bool {
@@ -93,13 +105,11 @@ impl Gate {
             Identity::User(remote.certificate.clone().ok_or_else(|| ApiError::unauthorized(sentence))?)
         };
         let caller = Caller { identity, address, permissions: Permissions::unrestricted() };
-        match (&self.broker, caller.principal()) {
-            (_, None) => Ok(caller),
-            (Some(broker), Some(_)) => caller.renewed(broker),
-            (None, Some(_)) => {
-                Err(ApiError::unavailable("rights cannot be checked while the data directory is unavailable"))
-            }
-        }
+        let Some(principal) = caller.principal() else { return Ok(caller) };
+        let unknown = || ApiError::unavailable("rights cannot be checked while the data directory is unavailable");
+        let access = (self.access)().ok_or_else(unknown)?;
+        let permissions = self.policy.as_ref().map(|policy| Permissions::new(access, policy, principal, address.ip()));
+        Ok(Caller { permissions: permissions.unwrap_or_else(Permissions::unrestricted), ..caller })
     }
 
     async fn check(&self, authorization: &str, remote: &Remote) -> Option<Identity> {
@@ -111,7 +121,7 @@ impl Gate {
         let encoded = (scheme.eq_ignore_ascii_case("basic") && self.requires == Requirement::AnyCredential)
             .then_some(credential.trim())?;
         let pair = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
-        let ((user, password), access) = (pair.split_once(':')?, self.broker.as_ref()?.access());
+        let ((user, password), access) = (pair.split_once(':')?, (self.access)()?);
         let is_right = Passwords::new().check(&access, remote.address.ip(), user, password).await;
         is_right.then(|| Identity::User(Principal::user(user)))
     }

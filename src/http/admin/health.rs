@@ -36,6 +36,7 @@ pub(super) fn live() -> FullResponse {
 pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
     let readiness = match state {
         State::Running(ops) => ops.broker.readiness(),
+        State::Waiting { member: Some(membership), .. } => membership.readiness(),
         State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
     };
     let readiness = readiness.redacted_for(caller);
@@ -51,7 +52,10 @@ pub(super) async fn scrape(state: &State) -> FullResponse {
             ops.set_gauges().await;
             ops.broker.metrics().render()
         }
-        State::Waiting { metrics, .. } => metrics.render(),
+        State::Waiting { metrics, member, .. } => {
+            member.iter().for_each(|membership| membership.set_gauges(metrics));
+            metrics.render()
+        }
     };
     match rendered {
         Ok(body) => build_response(StatusCode::OK, metrics::CONTENT_TYPE, body),

@@ -5,6 +5,7 @@
 
 pub mod backup;
 pub mod client_metrics;
+pub mod cluster;
 mod fault_request;
 pub mod faults;
 mod gate;
@@ -18,19 +19,24 @@ mod watchdog;
 
 use std::sync::Arc;
 
+use hyper::Request;
+use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::connections::{self, Listening};
+use super::connections::{self, Listening, Remote};
+use super::response::FullResponse;
 use crate::metrics::Metrics;
+use crate::runtime::cluster::Membership;
 pub(crate) use gate::Gate;
 pub(crate) use lags::open_queued_partitions;
 pub(crate) use ops::Ops;
 pub(crate) use watchdog::watch_open_transactions;
 
 /// Further connections wait in the listen backlog.
-const MAX_CONNECTIONS: usize = 64;
+pub(super) const MAX_CONNECTIONS: usize = 64;
+pub(super) const READ_ONLY: &str = "the admin port only reads: admin.read_only is set";
 
 /// What is behind the port.
 #[derive(Clone)]
@@ -40,18 +46,37 @@ pub(crate) enum State {
     Waiting {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,
+        /// A follower is ready if it can pass its clients on.
+        member: Option<Arc<Membership>>,
     },
+}
+
+pub(crate) struct Port {
+    pub(crate) state: State,
+    pub(crate) gate: Gate,
+}
+
+impl Port {
+    pub(super) fn listening(&self, listener: TcpListener) -> Listening {
+        Listening { listener, name: "admin", tls: self.gate.tls.clone(), is_secured: self.gate.is_secured() }
+    }
+
+    pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>, remote: Remote) -> FullResponse {
+        routes::route(self.state.clone(), &self.gate, &request, &remote).await
+    }
 }
 
 /// Serves until `stop` becomes true, then waits briefly for running requests.
 pub(crate) async fn serve(listener: TcpListener, state: State, gate: Gate, stop: watch::Receiver<bool>) {
-    let listening = Listening { listener, name: "admin", tls: gate.tls.clone(), is_secured: gate.is_secured() };
-    let gate = Arc::new(gate);
-    let route = move |request, remote| {
-        let (state, gate) = (state.clone(), Arc::clone(&gate));
-        async move { routes::route(state, &gate, &request, &remote).await }
-    };
-    connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
+    let port = Arc::new(Port { state, gate });
+    let listening = port.listening(listener);
+    connections::serve(
+        listening,
+        MAX_CONNECTIONS,
+        move |request, remote| Arc::clone(&port).respond(request, remote),
+        stop,
+    )
+    .await;
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Method, Request, StatusCode};
 use serde::Serialize;
 
-use super::{Gate, Ops, State, backup, client_metrics, faults, health, ops, transactions};
+use super::{Gate, Ops, State, backup, client_metrics, cluster, faults, health, ops, transactions};
 use crate::engine::access::{Operation, ResourceType};
 use crate::http::connections::Remote;
 use crate::http::query::{Query, decoded};
@@ -16,8 +16,15 @@ use crate::http::router::{self, Names, NoRoute, Pending, run_detached};
 use crate::http::v1::{OpsError, Requester, SHUTTING_DOWN};
 use crate::http::{ApiError, Caller};
 
-const ROUTES: &[&[Route]] =
-    &[health::ROUTES, transactions::ROUTES, ops::ROUTES, client_metrics::ROUTES, faults::ROUTES, backup::ROUTES];
+const ROUTES: &[&[Route]] = &[
+    health::ROUTES,
+    transactions::ROUTES,
+    ops::ROUTES,
+    client_metrics::ROUTES,
+    faults::ROUTES,
+    backup::ROUTES,
+    cluster::ROUTES,
+];
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners \
                          and /v1/client-metrics are here\n";
@@ -162,7 +169,7 @@ async fn admit(
         return handler(call).await;
     }
     if gate.settings.read_only {
-        return Err(ApiError::forbidden("the admin port only reads: admin.read_only is set"));
+        return Err(ApiError::forbidden(super::READ_ONLY));
     }
     call.authorize(right).inspect_err(|ApiError { sentence: why, .. }| {
         if let Ok(Requester { operator, address }) = &call.requester {

@@ -51,7 +51,7 @@ impl TestBroker {
 
 fn waiting() -> State {
     let metrics = Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap());
-    State::Waiting { metrics, why: Arc::new(Mutex::new("the data is gone".to_owned())) }
+    State::Waiting { metrics, why: Arc::new(Mutex::new("the data is gone".to_owned())), member: None }
 }
 
 struct Running {

@@ -8,6 +8,7 @@ use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::engine::access::{CLUSTER, Operation, ResourceType};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::http::Caller;
+use crate::http::admin::cluster::ClusterView;
 use crate::http::admin::gauges::holds_back;
 use crate::http::admin::transactions::is_visible;
 use crate::runtime::cluster::Leadership;
@@ -26,7 +27,10 @@ pub(super) const READS: &[ReadRoute] = &[
 fn back_ends(leadership: &Leadership) -> Value {
     let writer = &leadership.writer;
     let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
+    let ClusterView { format, members, .. } = ClusterView::of(leadership);
     json!({
+        "format": format,
+        "members": members,
         "journal_bytes": writer.journal_bytes(),
         "journal_limit_bytes": limits.journal_bytes,
         "cache_bytes": counts.cache_bytes,

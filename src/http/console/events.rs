@@ -20,7 +20,7 @@ pub(super) struct Event {
 }
 
 /// The body ends when the sender is dropped. Dropping the body signals to the sender that the client has disconnected.
-pub(super) struct Stream(Receiver<Event>);
+pub(in crate::http) struct Stream(Receiver<Event>);
 
 pub(super) fn response(events: Receiver<Event>) -> Response<Stream> {
     let mut response = build_response(StatusCode::OK, "text/event-stream", "").map(|_| Stream(events));

@@ -13,7 +13,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Adds the security headers of every response.
-pub(super) fn protect(headers: &mut HeaderMap) {
+pub(in crate::http) fn protect(headers: &mut HeaderMap) {
     for (name, value) in [
         ("content-security-policy", POLICY),
         ("x-content-type-options", "nosniff"),
@@ -26,7 +26,7 @@ pub(super) fn protect(headers: &mut HeaderMap) {
 }
 
 /// Checks the host and origin of every request.
-pub(super) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
+pub(in crate::http) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
     let host = header(&request.headers, "host").unwrap_or_default();
     if !has_own_host(&request.headers, &settings.hosts) {
         let sentence = format!("The console does not answer to {host:?}. Add the name to console.hosts.");

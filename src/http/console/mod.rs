@@ -7,15 +7,15 @@
 mod access;
 mod broker;
 mod counts;
-mod events;
+pub(super) mod events;
 mod files;
 mod groups;
-mod guard;
+pub(super) mod guard;
 mod items;
 mod live;
 mod outcomes;
 mod parameters;
-mod port;
+pub(super) mod port;
 mod records;
 mod routes;
 mod scan;

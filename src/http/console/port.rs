@@ -26,7 +26,8 @@ use crate::http::v1::SHUTTING_DOWN;
 use crate::runtime::log_reads::Reads;
 
 /// A browser keeps up to six connections open.
-const MAX_CONNECTIONS: usize = 128;
+pub(in crate::http) const MAX_CONNECTIONS: usize = 128;
+pub(in crate::http) const READ_ONLY: &str = "This console only reads: console.read_only is set.";
 const QUERIES_AT_ONCE: usize = 8;
 /// Changes have their own permits, so that an abort does not wait behind searches.
 const CHANGES_AT_ONCE: usize = 4;
@@ -38,9 +39,9 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
 
-type Body = Either<Full<Bytes>, events::Stream>;
+pub(in crate::http) type Body = Either<Full<Bytes>, events::Stream>;
 
-struct Port {
+pub(in crate::http) struct Port {
     console: Arc<Console>,
     sign_in: SignIn,
     queries: Semaphore,
@@ -58,31 +59,38 @@ pub(crate) async fn serve(
     tls: Option<Arc<Acceptor>>,
     stop: watch::Receiver<bool>,
 ) {
-    let config = Arc::clone(&console.ops.config);
-    let port = Arc::new(Port {
-        sign_in: SignIn::new(Arc::clone(&config), Arc::clone(&console.broker)),
-        console: Arc::new(console),
-        queries: Semaphore::new(QUERIES_AT_ONCE),
-        searches: Semaphore::new(QUERIES_AT_ONCE),
-        changes: Semaphore::new(CHANGES_AT_ONCE),
-        unsent: Reads::of(config.memory.answer_bytes / 2),
-    });
-    let route = move |request, Remote { address: peer, .. }| {
-        let port = Arc::clone(&port);
-        async move {
-            // A disconnect must neither cancel a change nor release a permit whose work is still running.
-            let routed = run_detached(async move { port.route(request, peer).await }).await;
-            let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
-            let mut response = routed.unwrap_or_else(|error| error.response().map(Either::Left));
-            guard::protect(response.headers_mut());
-            response
-        }
-    };
-    let listening = Listening { listener, name: "console", tls, is_secured: config.is_secured() };
+    let listening = Listening { listener, name: "console", tls, is_secured: console.ops.config.is_secured() };
+    let port = Port::new(console);
+    let route = move |request, remote: Remote| Arc::clone(&port).handle(request, remote.address);
     connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
 }
 
 impl Port {
+    pub(in crate::http) fn new(console: Console) -> Arc<Self> {
+        let config = Arc::clone(&console.ops.config);
+        Arc::new(Self {
+            sign_in: SignIn::new(Arc::clone(&config), Arc::clone(&console.broker)),
+            console: Arc::new(console),
+            queries: Semaphore::new(QUERIES_AT_ONCE),
+            searches: Semaphore::new(QUERIES_AT_ONCE),
+            changes: Semaphore::new(CHANGES_AT_ONCE),
+            unsent: Reads::of(config.memory.answer_bytes / 2),
+        })
+    }
+
+    pub(in crate::http) async fn handle(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        peer: SocketAddr,
+    ) -> Response<Body> {
+        // A disconnect must neither cancel a change nor release a permit whose work is still running.
+        let routed = run_detached(async move { self.route(request, peer).await }).await;
+        let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
+        let mut response = routed.unwrap_or_else(|error| error.response().map(Either::Left));
+        guard::protect(response.headers_mut());
+        response
+    }
+
     async fn route(&self, request: Request<Incoming>, peer: SocketAddr) -> Result<Response<Body>, ApiError> {
         let (head, body) = request.into_parts();
         let settings = &self.console.ops.config.console;
@@ -98,7 +106,7 @@ impl Port {
         } else if head.method != Method::GET && head.method != Method::HEAD {
             let caller = self.sign_in.identify(&head.headers, peer)?;
             if settings.read_only {
-                return Err(ApiError::forbidden("This console only reads: console.read_only is set."));
+                return Err(ApiError::forbidden(READ_ONLY));
             }
             guard::admit_change(&head)?;
             let requester = caller.requester(&head.headers).map_err(ApiError::forbidden)?;

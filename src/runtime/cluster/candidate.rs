@@ -2,80 +2,106 @@
 
 use std::sync::Arc;
 
-use super::report;
+use super::{Lead, Membership, announce_ms, report};
 use crate::engine::Now;
+use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
 use crate::store::StoreError;
-use crate::store::cluster::members::halted_advice;
-use crate::store::cluster::{Claimed, Follower, Writer};
+use crate::store::cluster::backend::{MEMBER_MS, Unavailable};
+use crate::store::cluster::members::{Condition, Standing, halted_advice};
+use crate::store::cluster::{Claimed, DEPOSED, Follower, Writer};
 
 const BUSY_POLL_MS: u64 = 2;
 const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
-const ANNOUNCE_MS: i64 = 1_000;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
 const OUTAGE_LEASES: i64 = 2;
 
 pub struct Candidate {
     follower: Box<Follower>,
+    membership: Arc<Membership>,
     lease_ms: i64,
     /// When a journal that has stayed silent may be claimed.
     claim_mono_ms: i64,
     announce_mono_ms: i64,
+    /// Once this group is read, the member's lease lasts until this time.
+    renewal: Option<(i64, i64)>,
+    lag_ms: i64,
     metrics: Arc<Metrics>,
     status: String,
-    /// The advice for a halt that the last roster has shown.
-    halted: Option<String>,
+    /// What the last roster has shown: the advice for a halt, or that another process has this node id.
+    obstacle: Option<Obstacle>,
+}
+
+enum Obstacle {
+    Halted(String),
+    Namesake(String),
 }
 
 pub enum Candidacy {
     /// The next step is due after this many milliseconds.
-    Follows(Candidate, u64),
+    Follows(Box<Candidate>, u64),
     Leads(Arc<Writer>),
 }
 
 impl Candidate {
-    pub fn new(follower: Follower, lease_ms: i64, metrics: Arc<Metrics>, now: Now) -> Self {
-        let (follower, status) = (Box::new(follower), "reading the journal".to_owned());
-        Self {
-            follower,
+    pub fn new(follower: Follower, membership: Arc<Membership>, lease_ms: i64, metrics: Arc<Metrics>) -> Box<Self> {
+        let now = follower.mirror().now();
+        Box::new(Self {
+            follower: Box::new(follower),
+            membership,
             lease_ms,
             claim_mono_ms: now.mono_ms + lease_ms,
             announce_mono_ms: now.mono_ms,
+            renewal: None,
+            lag_ms: 0,
             metrics,
-            status,
-            halted: None,
+            status: "reading the journal".to_owned(),
+            obstacle: None,
+        })
+    }
+
+    /// What this broker is doing, for an operator.
+    pub fn status(&self) -> &str {
+        match &self.obstacle {
+            Some(Obstacle::Halted(why) | Obstacle::Namesake(why)) => why,
+            None => &self.status,
         }
     }
 
-    /// Why this broker is not ready, for an operator.
-    pub fn status(&self) -> &str {
-        self.halted.as_deref().unwrap_or(&self.status)
+    /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
+    pub fn withdraw(mut self) -> Result<(), Unavailable> {
+        self.follower.withdraw()
     }
 
     /// After an error the process must restart.
-    pub fn step(mut self, now: Now) -> Result<Candidacy, StoreError> {
+    pub fn step(mut self: Box<Self>, now: Now) -> Result<Candidacy, StoreError> {
         match self.follow(now) {
             Ok(Some(pause_ms)) => return Ok(Candidacy::Follows(self, pause_ms)),
             Ok(None) => {}
             Err(StoreError::Busy(why)) => return Ok(self.retry(why, now)),
             Err(error) => return Err(error),
         }
-        Ok(match self.follower.claim()? {
+        let why;
+        (self.follower, why) = match self.follower.claim()? {
+            Claimed::NotYet(follower, why) => (follower, why),
             Claimed::Won(writer) => {
                 self.metrics.claimed();
-                Candidacy::Leads(writer)
+                self.membership.set_lead(Lead::Recovering);
+                return Ok(Candidacy::Leads(writer));
             }
-            Claimed::NotYet(follower, Some(why)) => Self { follower, ..self }.retry(why.to_string(), now),
-            Claimed::NotYet(follower, None) => {
-                Candidacy::Follows(Self { follower, claim_mono_ms: now.mono_ms + self.lease_ms, ..self }, 0)
-            }
+        };
+        self.claim_mono_ms = now.mono_ms + self.lease_ms;
+        Ok(match why {
+            Some(why) => self.retry(why.to_string(), now),
+            None => Candidacy::Follows(self, 0),
         })
     }
 
-    fn retry(self, status: String, now: Now) -> Candidacy {
-        let claim_mono_ms = now.mono_ms + (1 + OUTAGE_LEASES) * self.lease_ms;
-        Candidacy::Follows(Self { status, claim_mono_ms, halted: None, ..self }, RETRY_MS)
+    fn retry(mut self: Box<Self>, status: String, now: Now) -> Candidacy {
+        self.claim_mono_ms = now.mono_ms + (1 + OUTAGE_LEASES) * self.lease_ms;
+        (self.status, self.obstacle, self.renewal, self.announce_mono_ms) = (status, None, None, now.mono_ms);
+        Candidacy::Follows(self, RETRY_MS)
     }
 
     /// Returns the pause before the next step, or `None` if a claim is due.
@@ -84,31 +110,80 @@ impl Candidate {
             return Ok(None);
         }
         let polled = self.follower.poll()?;
-        if let Some(wall_ms) = polled.wall_ms {
-            let now = self.follower.mirror().now();
-            let lag_ms = now.wall_ms.saturating_sub(wall_ms).max(0);
-            self.claim_mono_ms = now.mono_ms + self.lease_ms;
-            self.metrics.set_follower_lag(lag_ms);
-            self.status = match lag_ms > self.lease_ms {
-                true => format!("reading the journal: less than {} s behind", lag_ms / 10_000 * 10 + 10),
-                false => "following another broker, and ready to take over".to_owned(),
-            };
-        }
-        let is_due = polled.groups == 0 && (self.follower.is_vacant() || now.mono_ms >= self.claim_mono_ms);
-        if is_due || now.mono_ms >= self.announce_mono_ms {
-            self.announce_mono_ms = now.mono_ms + ANNOUNCE_MS;
-            let roster = self.follower.announce()?;
-            report(self.follower.mirror(), Some(&roster), &self.metrics);
-            self.halted = roster.halted.as_deref().map(halted_advice);
-            if self.halted.is_some() {
+        polled.wall_ms.into_iter().for_each(|wall_ms| self.note_group(wall_ms));
+        // The leader waits for the announcement that follows new rules.
+        let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
+        let lead = if self.follower.is_vacant() { Lead::Vacant } else { Lead::Other(self.follower.last_read().writer) };
+        let has_news = self.membership.set_lead(lead) | has_new_rules | self.renew();
+        if has_news || polled.groups == 0 && self.is_due(now) || now.mono_ms >= self.announce_mono_ms {
+            self.announce(now)?;
+            if matches!(self.obstacle, Some(Obstacle::Halted(_))) {
+                self.announce_mono_ms = now.mono_ms;
                 return Ok(Some(RETRY_MS));
             }
         }
-        let pause_ms = match polled {
-            polled if polled.groups > 1 => 0,
-            polled if polled.entries > 0 => BUSY_POLL_MS,
-            _ => IDLE_POLL_MS,
+        Ok(match polled {
+            polled if polled.groups == 0 && self.is_due(now) => None,
+            polled if polled.groups > 1 || self.follower.is_vacant() && polled.groups > 0 => Some(0),
+            polled if polled.entries > 0 => Some(BUSY_POLL_MS),
+            _ => Some(IDLE_POLL_MS),
+        })
+    }
+
+    fn note_group(&mut self, wall_ms: i64) {
+        let now = self.follower.mirror().now();
+        self.lag_ms = now.wall_ms.saturating_sub(wall_ms).max(0);
+        self.claim_mono_ms = now.mono_ms + self.lease_ms;
+        self.metrics.set_follower_lag(self.lag_ms);
+        self.status = match self.lag_ms > self.lease_ms {
+            true => format!("reading the journal: less than {} s behind", self.lag_ms / 10_000 * 10 + 10),
+            false => "following another broker".to_owned(),
         };
-        Ok((!is_due).then_some(pause_ms))
+    }
+
+    /// A cold follower gives a warm one a lease to take over first.
+    fn is_due(&self, now: Now) -> bool {
+        let has_warm_one = || self.membership.view().followers().any(|(it, _)| it.condition.standing == Standing::Warm);
+        match (self.follower.is_vacant(), !self.membership.is_warm() && has_warm_one()) {
+            (true, false) => true,
+            (true, true) | (false, false) => now.mono_ms >= self.claim_mono_ms,
+            (false, true) => now.mono_ms >= self.claim_mono_ms + self.lease_ms,
+        }
+    }
+
+    /// Returns whether the member's standing differs from that in its row.
+    fn renew(&mut self) -> bool {
+        let read = self.follower.last_read().number;
+        if let Some((_, end)) = self.renewal.take_if(|(last, _)| *last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
+            self.membership.renew(end);
+        }
+        let (view, (_, writer)) = (self.membership.view(), self.follower.mirror().member());
+        let own = view.members.iter().find(|member| member.writer == writer);
+        // Two rows show that the leader has another node id, so clients can tell the two apart.
+        if own.is_some() && view.leader().is_some() && self.membership.has_lease() {
+            self.membership.open();
+        }
+        own.is_some_and(|own| own.contact.is_some() && own.condition.standing != self.membership.standing())
+    }
+
+    fn announce(&mut self, now: Now) -> Result<(), StoreError> {
+        self.announce_mono_ms = now.mono_ms + announce_ms(self.lease_ms);
+        let roster = self.follower.announce(Condition { standing: self.membership.standing(), lag_ms: self.lag_ms })?;
+        report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
+        let (node, writer) = self.follower.mirror().member();
+        let has_row = roster.members.iter().any(|member| member.writer == writer);
+        if !has_row && self.membership.view().is_open {
+            return Err(StoreError::Broken(format!("two processes have node id {node}, and {DEPOSED}")));
+        }
+        let namesake = || {
+            let why = format!("following another broker with closed ports, because node id {node} is in use");
+            (!has_row && self.status.starts_with("following")).then_some(Obstacle::Namesake(why))
+        };
+        self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
+        if self.renewal.is_none() && roster.halted.is_none() {
+            let lease_ms = if has_row { self.lease_ms.min(MEMBER_MS) } else { 0 };
+            self.renewal = Some((self.follower.journal_end()?, now.mono_ms + lease_ms));
+        }
+        Ok(())
     }
 }

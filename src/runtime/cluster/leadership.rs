@@ -2,17 +2,24 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
-use super::report;
+use super::settling::Settling;
+use super::{Description, Membership, Standing, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
+use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
 use crate::runtime::messages::Command;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
+use crate::store::cluster::members::Condition;
+
+/// The pause between announcements while somebody waits for the roster.
+const URGENT_MS: u64 = 10;
 
 const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
                           synchronous_standby_names, or cluster.database_replication if that is intended";
@@ -38,26 +45,37 @@ impl Upkeep {
 
 pub struct Leadership {
     pub writer: Arc<Writer>,
+    pub membership: Arc<Membership>,
     lease_ms: i64,
     wants_standby: bool,
     lacks_standby: AtomicBool,
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     lease_passed: Notify,
+    settling: Settling,
+    /// Whether the next announcement is wanted soon.
+    is_roster_wanted: Mutex<bool>,
+    roster_wanted: Condvar,
+    handover: Notify,
 }
 
 impl Leadership {
-    pub fn new(writer: Arc<Writer>, settings: &Cluster) -> Self {
+    pub fn new(writer: Arc<Writer>, membership: Arc<Membership>, settings: &Cluster) -> Self {
         let (lease_ms, wants_standby) =
             (settings.lease_ms, settings.database_replication == DatabaseReplication::Standby);
         Self {
             writer,
+            membership,
             lease_ms,
             wants_standby,
             lacks_standby: AtomicBool::new(false),
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             lease_passed: Notify::new(),
+            settling: Settling::default(),
+            is_roster_wanted: Mutex::new(false),
+            roster_wanted: Condvar::new(),
+            handover: Notify::new(),
         }
     }
 
@@ -95,15 +113,85 @@ impl Leadership {
 
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
-        let answer = self.writer.announce();
+        self.settling.begin(&self.writer);
+        let answer = self.writer.announce(Condition { standing: Standing::Warm, lag_ms: 0 });
         let roster = answer.iter().next();
-        report(self.writer.mirror(), roster, metrics);
+        report(self.writer.mirror(), roster, &self.membership, metrics);
+        if roster.is_some() {
+            self.settling.check(&self.writer, &self.membership.view().members);
+        }
+        // The ports go by this lease until recovery has ended.
+        self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
         metrics.set_leading(!self.is_cut_off(), self.writer.journal_bytes());
         let lacks = roster.map(|roster| self.wants_standby && !roster.has_synchronous_standby);
         if lacks.is_some_and(|lacks| !self.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks) {
             tracing::warn!("{NO_STANDBY}");
         }
         self.writer.check()
+    }
+
+    /// Blocks until the next announcement is wanted, and returns how long to pause before it.
+    pub fn await_announcement(&self) -> u64 {
+        let (mut is_wanted, pause) = (self.is_roster_wanted.lock(), announce_ms(self.lease_ms).unsigned_abs());
+        let is_idle = |is_wanted: &mut bool| !*is_wanted && !self.settling.is_awaited();
+        self.roster_wanted.wait_while_for(&mut is_wanted, is_idle, Duration::from_millis(pause));
+        *is_wanted = false;
+        URGENT_MS
+    }
+
+    /// Has the roster read again soon.
+    pub fn refresh_members(&self) {
+        *self.is_roster_wanted.lock() = true;
+        self.roster_wanted.notify_one();
+    }
+
+    /// Whether every member has applied the ACLs and credentials of this group, or has lost its lease.
+    pub fn has_settled(&self, group: i64) -> bool {
+        self.settling.has_settled(group)
+    }
+
+    /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once.
+    pub fn request_handover(&self) -> Result<Vec<i32>, String> {
+        let view = self.membership.view();
+        let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
+        let nodes: Vec<i32> = warm.map(|(member, _)| member.node).collect();
+        if nodes.is_empty() {
+            return Err("no follower with another node id is ready to take over".to_owned());
+        }
+        self.handover.notify_one();
+        Ok(nodes)
+    }
+
+    pub async fn handover_requested(&self) {
+        self.handover.notified().await;
+    }
+
+    /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
+    pub fn upgrade(&self) -> Result<u8, String> {
+        let (members, current) = (self.membership.view().members, self.writer.mirror().format());
+        let newest = members.iter().map(|member| member.format).fold(current, u8::max);
+        if let Some(old) = members.iter().find(|it| it.format < newest && !is_in(Bug::UpgradedWithoutAllMembers)) {
+            let Description { node, release, .. } = old;
+            return Err(format!("node {node} runs oncelog {release}, which lacks format {newest}: upgrade it first"));
+        }
+        if newest > current {
+            self.writer.raise_format(newest).map_err(|error| error.to_string())?;
+        }
+        Ok(newest)
+    }
+
+    /// Clients that are told one address for two node ids may never reach the leader.
+    fn shared_address(&self) -> Option<String> {
+        let view = self.membership.view();
+        let leader = view.members.iter().find(|member| member.leads)?;
+        let listeners = &leader.contact.as_ref()?.listeners;
+        view.followers().find_map(|(follower, contact)| {
+            let (name, address) = listeners.iter().find(|listener| contact.listeners.contains(listener))?;
+            Some(format!(
+                "nodes {} and {} both advertise {address}: give each its own listeners.{name}.advertised",
+                leader.node, follower.node
+            ))
+        })
     }
 
     fn problem_of(&self, upkeep: Upkeep) -> &Mutex<Option<String>> {
@@ -139,7 +227,7 @@ impl Leadership {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
         let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
-        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).collect()
+        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).chain(self.shared_address()).collect()
     }
 }
 
@@ -148,5 +236,22 @@ impl Broker {
     /// such as a log's end or "out of range", must wait for that. Returns false if the broker is stopping.
     pub async fn confirm_lead(&self) -> bool {
         self.leadership().is_none() || Box::pin(self.request(Command::Confirm)).await.is_ok()
+    }
+
+    /// In cluster mode, waits until all answered changes of ACLs and credentials are settled. Returns false if the broker
+    /// is stopping.
+    pub(in crate::runtime) async fn settle_rules(&self) -> bool {
+        let Some(leadership) = self.leadership() else { return true };
+        let group = leadership.writer.rules_group();
+        // Followers apply a group when the next one shows that it is confirmed.
+        if leadership.has_settled(group) || !self.confirm_lead().await {
+            return leadership.has_settled(group);
+        }
+        let settled = leadership.settling.wait_for(group);
+        leadership.refresh_members();
+        tokio::select! {
+            () = settled => true,
+            () = self.stopping() => false,
+        }
     }
 }

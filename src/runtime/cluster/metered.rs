@@ -69,6 +69,10 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.announce(me, leads)
     }
 
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
+        self.inner.withdraw(node, writer)
+    }
+
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
         self.inner.halt(reason)
     }

@@ -2,20 +2,29 @@
 //! thread themselves.
 //!
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
-//! - [`Leadership`] is what the running broker knows about its lead.
+//! - [`Warming`] keeps a follower's cache ready for that.
+//! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 
 mod candidate;
 mod checkpointer;
 mod leadership;
+mod membership;
 mod metered;
+mod settling;
+mod warming;
 
 use std::time::Duration;
 
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use leadership::{Leadership, Upkeep};
+pub use membership::{HOLD_MS, Lead, Membership, View};
 pub use metered::{metered_journal, metered_objects};
+pub use warming::{PASS_MS, Warming};
+
+pub use crate::store::cluster::members::{Address, Contact, Description, Standing};
+pub use crate::store::meta::ClientRules;
 
 use crate::clock::Clock;
 use crate::engine::Now;
@@ -45,10 +54,17 @@ impl Timing for RealTiming {
     }
 }
 
-/// Exports what leaders and followers both know.
-fn report(mirror: &Mirror, roster: Option<&Roster>, metrics: &Metrics) {
+/// The pause between two announcements. Each renews a follower's lease.
+fn announce_ms(lease_ms: i64) -> i64 {
+    (lease_ms / 4).min(1_000)
+}
+
+/// Publishes what leaders and followers both know.
+fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
     let counts = mirror.counts();
     metrics.set_cluster(&ClusterGauges {
+        node_id: mirror.member().0,
+        format: mirror.format(),
         cache_bytes: counts.cache_bytes,
         cache_misses: counts.misses,
         lost_pieces: counts.lost_pieces,
@@ -56,6 +72,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, metrics: &Metrics) {
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
     });
     if let Some(roster) = roster {
+        membership.set_members(Description::all(roster));
         metrics.set_roster(roster.members.len(), roster.halted.is_some(), roster.has_synchronous_standby);
     }
 }

@@ -161,7 +161,10 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
     let mut objects = into_objects(parts, |part| length(&part.range));
     objects.extend(cut(None, meta_bytes).map(|part| vec![part]));
     let (next_file, dirs) = (files.len() as u64, dirs.into_iter().collect());
-    Ok((Manifest { checkpoints: Vec::new(), next_file, meta: Spans::default(), dirs, files }, objects))
+    Ok((
+        Manifest { format: setup.format, checkpoints: Vec::new(), next_file, meta: Spans::default(), dirs, files },
+        objects,
+    ))
 }
 
 /// Appends a range of a file to `into`.

@@ -98,6 +98,9 @@ pub trait SharedJournal: Send {
     /// caller `leads`. Without `me`, this only reads.
     fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable>;
 
+    /// Removes the row of a member that stops, unless another writer has it by now.
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable>;
+
     /// Halts the cluster. An earlier reason is kept.
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable>;
 }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
@@ -49,6 +49,8 @@ pub(super) struct Chunk {
     file: Mutex<Option<Arc<dyn File>>>,
     written: Mutex<Written>,
     last_used: AtomicU64,
+    /// Whether opening its log has read it, when a follower last tried that.
+    pub(super) is_needed_to_open: AtomicBool,
     /// Its part of the cache's `unread_bytes`.
     unread_bytes: AtomicU64,
 }
@@ -129,8 +131,8 @@ impl Cache {
         let number = self.newest.fetch_add(1, Ordering::Relaxed) + 1;
         let file = Mutex::new(Some(self.disk.create(&path_of(number)).map_err(|error| self.failed(error))?));
         let (cache, last_used) = (Arc::clone(self), AtomicU64::new(number));
-        let chunk =
-            Arc::new(Chunk { cache, number, at, file, written: Mutex::default(), last_used, unread_bytes: 0.into() });
+        let (written, is_needed_to_open, unread_bytes) = Default::default();
+        let chunk = Arc::new(Chunk { cache, number, at, file, written, last_used, is_needed_to_open, unread_bytes });
         self.count_as_open(&chunk);
         chunk.append(parts).map(|()| chunk)
     }

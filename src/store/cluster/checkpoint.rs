@@ -223,7 +223,8 @@ fn list_files(state: &State) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
         files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
     }
     let (checkpoints, dirs) = (state.checkpoints.clone(), directory.dirs().keys().cloned().collect());
-    (Manifest { checkpoints, next_file: directory.next_file, meta: Spans::default(), dirs, files }, parts, small)
+    let (format, next_file) = (state.format, directory.next_file);
+    (Manifest { format, checkpoints, next_file, meta: Spans::default(), dirs, files }, parts, small)
 }
 
 /// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded.

@@ -9,7 +9,7 @@ use super::manifest::{ListedFile, Manifest};
 use super::node::{Content, Node};
 use crate::engine::SortedMap;
 
-type Dir = SortedMap<String, Arc<Node>>;
+pub(super) type Dir = SortedMap<String, Arc<Node>>;
 
 #[derive(Default)]
 pub(super) struct Directory {

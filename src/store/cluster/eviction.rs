@@ -28,7 +28,7 @@ impl Candidate {
     fn of(node: &Arc<Node>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
         let Local::Chunk(chunk) = &span.value else { return None };
         Some(Self {
-            is_needed_to_open,
+            is_needed_to_open: is_needed_to_open || chunk.is_needed_to_open.load(Ordering::Relaxed),
             last_used: chunk.last_used(),
             bytes: length(&span.range),
             node: Arc::clone(node),

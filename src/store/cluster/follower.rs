@@ -8,17 +8,18 @@ use super::Setup;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, FORMAT, Group, is_damage};
+use super::format::{Entry, Group, LEADER, check_format, is_damage};
 use super::manifest::Manifest;
-use super::members::{announce, halted_advice};
+use super::members::{Condition, announce, halted_advice};
 use super::mirror::Mirror;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
+use crate::store::meta::{ClientRules, Replica, changes_rules};
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
-#[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct Follower {
     mirror: Arc<Mirror>,
     chain: Chain,
@@ -29,6 +30,8 @@ pub struct Follower {
     is_vacant: bool,
     /// Whether the bucket is known to be the one that this cluster writes to.
     knows_bucket: bool,
+    /// Whether [`new_rules`](Self::new_rules) has something to return.
+    has_new_rules: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,7 +108,8 @@ impl Follower {
             );
         }
         let (chain, mirror, knows_bucket) = (Chain::new(journal, &mirror, start), Arc::new(mirror), newest.is_some());
-        Ok(Self { mirror, chain, unapplied: VecDeque::new(), step: Step::Read, is_vacant, knows_bucket })
+        let (unapplied, step) = (VecDeque::new(), Step::Read);
+        Ok(Self { mirror, chain, unapplied, step, is_vacant, knows_bucket, has_new_rules: true })
     }
 
     pub fn mirror(&self) -> &Arc<Mirror> {
@@ -117,7 +121,7 @@ impl Follower {
         self.chain.confirmed
     }
 
-    pub(super) fn last_read(&self) -> Position {
+    pub fn last_read(&self) -> Position {
         self.chain.end()
     }
 
@@ -136,8 +140,24 @@ impl Follower {
         matches!(self.step, Step::Claim(_))
     }
 
-    pub fn announce(&mut self) -> Result<Roster, Unavailable> {
-        announce(&mut *self.chain.journal, &self.mirror.setup, false, self.chain.confirmed.number)
+    pub fn announce(&mut self, condition: Condition) -> Result<Roster, Unavailable> {
+        announce(&mut *self.chain.journal, &self.mirror.setup, (false, self.chain.confirmed.number), condition)
+    }
+
+    pub fn withdraw(&mut self) -> Result<(), Unavailable> {
+        self.chain.journal.withdraw(self.mirror.setup.node, self.mirror.setup.writer)
+    }
+
+    /// Asks for the number of the journal's last group. An empty read does not show it, because a table may be trimmed.
+    pub fn journal_end(&mut self) -> Result<i64, Unavailable> {
+        Ok(self.chain.journal.bounds()?.last.number)
+    }
+
+    /// Returns the credentials and ACLs at first, and whenever an applied group may have changed them.
+    pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
+        let rules = self.has_new_rules.then(|| self.mirror.with_replica(Replica::client_rules)).transpose()?;
+        self.has_new_rules = false;
+        Ok(rules)
     }
 
     /// Reads the next groups, and applies those that are known to be confirmed.
@@ -152,6 +172,7 @@ impl Follower {
             if (row.at.number, group.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
+            check_format(LEADER, group.claimed_format().unwrap_or(group.format), self.mirror.setup.format)?;
             let (groups, entries) = (polled.groups + 1, polled.entries + group.entries.len());
             polled = Polled { groups, entries, wall_ms: Some(group.wall_ms) };
             let lead = group.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
@@ -168,6 +189,7 @@ impl Follower {
     fn apply_up_to(&mut self, number: i64) -> Result<(), StoreError> {
         while let Some((at, group)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
             group.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
+            self.has_new_rules |= group.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
             self.chain.confirmed = self.chain.confirmed.max(at);
         }
         Ok(())
@@ -214,14 +236,17 @@ impl Follower {
         let (setup, end) = (&self.mirror.setup, self.chain.end());
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
         let (wall_ms, confirmed) = (setup.timing.now().wall_ms, self.chain.confirmed.number);
+        // A newer release keeps the cluster's format, so that the one before it can still take over.
+        let claimed = self.unapplied.iter().rev().find_map(|(_, group)| group.claimed_format());
+        let format = if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.mirror.format()) };
         // A claim that was found in the journal is confirmed by one more group.
         let (claim, entries) = match self.step {
             Step::Claim(claim) => (claim, Vec::new()),
-            Step::Read | Step::Resync => (at.number, vec![Entry::Claim { node: setup.node, format: FORMAT }]),
+            Step::Read | Step::Resync => (at.number, vec![Entry::Claim { node: setup.node, format }]),
         };
         self.check_bucket()?;
         self.step = Step::Claim(claim);
-        if self.chain.append(Group { predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
+        if self.chain.append(Group { format, predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
             return Ok(Some(claim));
         }
         self.resync().map(|_| None)
@@ -263,5 +288,5 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
 
 /// The empty group with which a journal begins.
 pub(super) fn first_row(at: Position, wall_ms: i64) -> Row {
-    Group { wall_ms, confirmed: at.number, ..Group::default() }.encode(at)
+    Group { format: 1, wall_ms, confirmed: at.number, ..Group::default() }.encode(at)
 }

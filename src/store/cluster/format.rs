@@ -11,6 +11,9 @@ use crate::store::StoreError;
 
 /// One number for groups, manifests, statements and files. A new kind of any of them needs a new format.
 pub const FORMAT: u8 = 1;
+/// The simulator plays the next release with a format that differs only in its number.
+const DECODED: u8 = FORMAT + cfg!(simulator) as u8;
+pub(super) const LEADER: &str = "the cluster's leader";
 const UPGRADE: &str = "start a newer release";
 
 /// Identifies a file across renames. It is never used again.
@@ -98,6 +101,7 @@ pub(super) enum Entry {
 /// The entries of one row of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Group {
+    pub(super) format: u8,
     /// The writer of the group before.
     pub(super) predecessor: i64,
     pub(super) wall_ms: i64,
@@ -238,28 +242,30 @@ impl Entry {
 
 impl Group {
     pub(super) fn encode(&self, at: Position) -> Row {
-        let mut out = Writer::with_capacity(FORMAT, 32 + self.entries.iter().map(Entry::size).sum::<usize>());
+        let mut out = Writer::with_capacity(self.format, 32 + self.entries.iter().map(Entry::size).sum::<usize>());
         out.i64(self.predecessor).i64(self.wall_ms).i64(self.confirmed);
         self.entries.iter().for_each(|entry| entry.encode(&mut out));
         Row { at, body: seal(out, at) }
     }
 
     pub(super) fn decode(row: &Row) -> Result<Self, StoreError> {
-        let decode = |mut from: Reader<'_>| {
+        let decode = |format, mut from: Reader<'_>| {
             let (predecessor, wall_ms, confirmed) = (from.i64()?, from.i64()?, from.i64()?);
             let mut entries = Vec::new();
             while !from.is_empty() {
                 entries.push(Entry::decode(&mut from, &row.body)?);
             }
-            Some(Self { predecessor, wall_ms, confirmed, entries })
+            Some(Self { format, predecessor, wall_ms, confirmed, entries })
         };
         let group =
             unseal(&row.body, row.at, &|| format!("group {} of the database's journal", row.at.number), decode)?;
+        check_format(LEADER, group.claimed_format().unwrap_or(0), DECODED).map(|()| group)
+    }
+
+    /// The format of its last claim.
+    pub(super) fn claimed_format(&self) -> Option<u8> {
         let format = |entry: &Entry| if let Entry::Claim { format, .. } = entry { Some(*format) } else { None };
-        match group.entries.iter().filter_map(format).max() {
-            Some(format) if format > FORMAT => Err(newer_format("the cluster's leader", format)),
-            Some(_) | None => Ok(group),
-        }
+        self.entries.iter().rev().find_map(format)
     }
 }
 
@@ -281,18 +287,25 @@ pub(super) fn unseal<T>(
     bytes: &[u8],
     at: Position,
     what: &dyn Fn() -> String,
-    decode: impl FnOnce(Reader<'_>) -> Option<T>,
+    decode: impl FnOnce(u8, Reader<'_>) -> Option<T>,
 ) -> Result<T, StoreError> {
     let damaged = |why: &str| StoreError::Damaged(format!("{} {why}", what()));
     match bytes.split_last_chunk().filter(|(body, sum)| **sum == checksum(body, at)) {
-        Some(([format, ..], _)) if *format > FORMAT => Err(newer_format(&what(), *format)),
-        Some((body, _)) => Reader::versioned(body, FORMAT).and_then(decode).ok_or_else(|| damaged("cannot be decoded")),
+        Some(([format @ 1..=DECODED, body @ ..], _)) => {
+            decode(*format, Reader::new(body)).ok_or_else(|| damaged("cannot be decoded"))
+        }
+        Some((body, _)) => {
+            check_format(&what(), body.first().copied().unwrap_or(0), DECODED).and(Err(damaged("cannot be decoded")))
+        }
         None => Err(damaged("does not match its checksum")),
     }
 }
 
-fn newer_format(what: &str, format: u8) -> StoreError {
-    StoreError::Damaged(format!("{what} has format {format} and this release knows {FORMAT}: {UPGRADE}"))
+pub(super) fn check_format(what: &str, format: u8, known: u8) -> Result<(), StoreError> {
+    if format <= known {
+        return Ok(());
+    }
+    Err(StoreError::Damaged(format!("{what} has format {format} and this release knows {known}: {UPGRADE}")))
 }
 
 /// What a newer release has written is no damage, and must never be passed over.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::backend::Position;
 use super::format::{
-    FORMAT, FileNumber, ObjectName, Piece, Retained, decode_list, decode_retained, encode_retained, seal, unseal,
+    FileNumber, ObjectName, Piece, Retained, decode_list, decode_retained, encode_retained, seal, unseal,
 };
 use super::spans::{Span, Spans};
 use crate::engine::SortedSet;
@@ -15,6 +15,7 @@ use crate::store::StoreError;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Manifest {
+    pub(super) format: u8,
     /// The retained checkpoints, which end with this one.
     pub(super) checkpoints: Vec<Retained>,
     pub(super) next_file: FileNumber,
@@ -57,7 +58,7 @@ fn decode_pieces(from: &mut Reader<'_>) -> Option<Spans<Piece>> {
 
 impl Manifest {
     pub(super) fn encode(&self, at: Position) -> Bytes {
-        let mut out = Writer::versioned(FORMAT);
+        let mut out = Writer::versioned(self.format);
         encode_retained(&self.checkpoints, &mut out);
         encode_pieces(&self.meta, out.u64(self.next_file));
         out.count(self.dirs.len());
@@ -75,12 +76,12 @@ impl Manifest {
             let (inline, pieces) = (Bytes::copy_from_slice(from.blob()?), Arc::new(decode_pieces(from)?));
             Some(ListedFile { path, number, modified_ms, inline, pieces })
         };
-        unseal(bytes, at, &|| format!("the manifest of checkpoint {} in the bucket", at.number), |mut from| {
+        unseal(bytes, at, &|| format!("the manifest of checkpoint {} in the bucket", at.number), |format, mut from| {
             let from = &mut from;
             let (checkpoints, next_file, meta) = (decode_retained(from)?, from.u64()?, decode_pieces(from)?);
             let (dirs, files) = (decode_list(from, |from| from.text().map(str::to_owned))?, decode_list(from, file)?);
             let is_whole = from.is_empty() && checkpoints.last()?.at == at;
-            is_whole.then_some(Self { checkpoints, next_file, meta, dirs, files })
+            is_whole.then_some(Self { format, checkpoints, next_file, meta, dirs, files })
         })
     }
 

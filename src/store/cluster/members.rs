@@ -1,7 +1,8 @@
 //! What a broker tells the others about itself.
 
+use super::Setup;
 use super::backend::{Member, Roster, SharedJournal, Unavailable};
-use super::{FORMAT, Setup};
+use super::format::decode_list;
 use crate::engine::fields::{Reader, Writer};
 
 const VERSION: u8 = 1;
@@ -10,39 +11,151 @@ pub(super) const LEFT: &str = "it has left this database";
 /// The reason for the halt of a cluster whose adoption is not final.
 pub(super) const DRAFT: &str = "it is the draft of an adoption";
 
-/// Later releases may add fields at the end.
+/// A member's row. Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
+    pub node: i32,
+    pub writer: i64,
+    /// A leader that has died still says so until its row expires.
     pub leads: bool,
-    /// The number of the newest group that it knows to be confirmed.
+    /// The number of the newest group that it knows to be confirmed. A follower has applied it.
     pub position: i64,
     /// The highest format that it can read.
     pub format: u8,
     pub release: String,
+    /// `None` for a release whose followers serve nobody, and whose leader has no tunnel port.
+    pub contact: Option<Contact>,
+    pub condition: Condition,
+}
+
+/// How a member is reached. It stays the same for the life of a process.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Contact {
+    pub rack: Option<String>,
+    /// The advertised address of each listener, by its name.
+    pub listeners: Vec<(String, Address)>,
+    pub tunnel: Address,
+    /// The SHA-256 of the certificate that it presents in tunnels.
+    pub certificate: [u8; 32],
+    /// It logs no client in once it has not been up to date for this long.
+    pub lease_ms: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Address {
+    pub host: String,
+    pub port: u16,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Condition {
+    pub standing: Standing,
+    /// The age of the last group when a follower read it.
+    pub lag_ms: i64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum Standing {
+    /// It serves no clients, because it is starting or behind.
+    #[default]
+    Joining,
+    /// It serves clients, but a take-over would have to download from the bucket.
+    Cold,
+    Warm,
+}
+
+impl Standing {
+    const ALL: [Self; 3] = [Self::Joining, Self::Cold, Self::Warm];
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Joining => "joining",
+            Self::Cold => "cold",
+            Self::Warm => "warm",
+        }
+    }
+}
+
+impl std::fmt::Display for Address {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { host, port } = self;
+        if host.contains(':') { write!(out, "[{host}]:{port}") } else { write!(out, "{host}:{port}") }
+    }
+}
+
+impl Address {
+    fn encode(&self, out: &mut Writer) {
+        out.text(&self.host).raw(&self.port.to_be_bytes());
+    }
+
+    fn decode(from: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { host: from.text()?.to_owned(), port: u16::from_be_bytes(from.array()?) })
+    }
+}
+
+impl Contact {
+    pub fn listener(&self, name: &str) -> Option<&Address> {
+        self.listeners.iter().find(|(own, _)| own == name).map(|(_, address)| address)
+    }
+
+    fn encode(&self, out: &mut Writer) {
+        self.tunnel.encode(out.optional_text(self.rack.as_deref()).raw(&self.certificate).i64(self.lease_ms));
+        out.count(self.listeners.len());
+        self.listeners.iter().for_each(|(name, address)| address.encode(out.text(name)));
+    }
+
+    fn decode(from: &mut Reader<'_>) -> Option<Self> {
+        let (rack, certificate, lease_ms) = (from.optional_text()?.map(str::to_owned), from.array()?, from.i64()?);
+        let tunnel = Address::decode(from)?;
+        let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), Address::decode(from)?)))?;
+        Some(Self { rack, listeners, tunnel, certificate, lease_ms })
+    }
 }
 
 impl Description {
     /// Returns `None` if a newer release has written it in another way.
     pub fn of(member: &Member) -> Option<Self> {
-        let mut from = Reader::versioned(&member.body, VERSION)?;
-        Some(Self {
-            leads: from.u8()? != 0,
-            position: from.i64()?,
-            format: from.u8()?,
-            release: from.text()?.to_owned(),
-        })
+        let from = &mut Reader::versioned(&member.body, VERSION)?;
+        let (leads, position, format, release) = (from.u8()? != 0, from.i64()?, from.u8()?, from.text()?.to_owned());
+        let (contact, condition) = match from.is_empty() {
+            true => (None, Condition::default()),
+            false => {
+                let standing = *Standing::ALL.get(usize::from(from.u8()?))?;
+                let condition = Condition { standing, lag_ms: from.i64()? };
+                (Some(Contact::decode(from)?), condition)
+            }
+        };
+        Some(Self { node: member.node, writer: member.writer, leads, position, format, release, contact, condition })
+    }
+
+    /// Describes all members. Of those that claim to lead, only the one that has come furthest does.
+    pub fn all(roster: &Roster) -> Vec<Self> {
+        let mut all: Vec<Self> = roster.members.iter().filter_map(Self::of).collect();
+        let newest = all.iter().filter(|member| member.leads).map(|member| member.position).max();
+        for deposed in all.iter_mut().filter(|member| member.leads && Some(member.position) != newest) {
+            (deposed.leads, deposed.condition) = (false, Condition::default());
+        }
+        all
+    }
+
+    /// One word for an operator.
+    pub fn role(&self) -> &'static str {
+        if self.leads { "leader" } else { "follower" }
     }
 }
 
 pub(super) fn announce(
     journal: &mut dyn SharedJournal,
     setup: &Setup,
-    leads: bool,
-    position: i64,
+    (leads, position): (bool, i64),
+    condition: Condition,
 ) -> Result<Roster, Unavailable> {
-    let body =
-        Writer::versioned(VERSION).u8(leads.into()).i64(position).u8(FORMAT).text(env!("CARGO_PKG_VERSION")).finish();
-    journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.into() }), leads)
+    let mut body = Writer::versioned(VERSION);
+    body.u8(leads.into()).i64(position).u8(setup.format).text(env!("CARGO_PKG_VERSION"));
+    if let Some(contact) = &setup.contact {
+        contact.encode(body.u8(condition.standing as u8).i64(condition.lag_ms));
+    }
+    journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
 }
 
 /// Whether the reason that a broker cannot join is one that a restore removes.

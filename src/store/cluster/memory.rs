@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::backend::{
-    Bounds, Identity, Listed, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal, Unavailable,
+    Bounds, Identity, Listed, MEMBER_MS, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal, Unavailable,
 };
 use super::format::Group;
 use crate::engine::SortedMap;
@@ -46,7 +46,9 @@ struct Database {
     tables: [SortedMap<i64, Row>; 3],
     /// The number of the newest group that the standby has.
     replicated: i64,
-    members: SortedMap<i32, Member>,
+    /// Each with the time of its last announcement.
+    members: SortedMap<i32, (Member, i64)>,
+    now_ms: i64,
     faults: VecDeque<JournalFault>,
     late: Vec<(u8, Position, Row)>,
     is_away: bool,
@@ -100,8 +102,8 @@ impl Database {
 
     fn create(&mut self, id: &str, first: &Row) {
         let identity = Some(Identity { id: id.to_owned(), halted: None });
-        let (faults, promotions) = (std::mem::take(&mut self.faults), self.promotions);
-        *self = Self { identity, replicated: first.at.number, faults, promotions, ..Self::default() };
+        let (faults, promotions, now_ms) = (std::mem::take(&mut self.faults), self.promotions, self.now_ms);
+        *self = Self { identity, replicated: first.at.number, faults, promotions, now_ms, ..Self::default() };
         self.table(first.at.lap).insert(first.at.number, first.clone());
     }
 
@@ -137,6 +139,11 @@ impl MemJournal {
         let mut database = self.database.lock();
         database.faults.clear();
         database.late.clear();
+    }
+
+    /// Sets the clock by which members expire. It does not run by itself.
+    pub fn set_time(&self, now_ms: i64) {
+        self.database.lock().now_ms = now_ms;
     }
 
     /// While the database is away, every call fails.
@@ -253,15 +260,22 @@ impl SharedJournal for MemJournal {
         Ok(trims)
     }
 
-    /// There is no clock here, so a member never expires.
     fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
         let mut database = self.call()?;
-        let may_write = |me: &&Member| leads || database.members.get(&me.node).is_none_or(|it| it.writer == me.writer);
+        let now_ms = database.now_ms;
+        database.members.retain(|_, (_, seen_ms)| now_ms - *seen_ms < MEMBER_MS);
+        let may_write =
+            |me: &&Member| leads || database.members.get(&me.node).is_none_or(|(it, _)| it.writer == me.writer);
         if let Some(me) = me.filter(may_write) {
-            database.members.insert(me.node, me.clone());
+            database.members.insert(me.node, (me.clone(), now_ms));
         }
         let halted = database.identity.as_ref().ok_or_else(|| unavailable("empty database"))?.halted.clone();
-        Ok(Roster { members: database.members.values().cloned().collect(), halted, has_synchronous_standby: true })
+        let members = database.members.values().map(|(member, _)| member.clone()).collect();
+        Ok(Roster { members, halted, has_synchronous_standby: true })
+    }
+
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
+        self.call().map(|mut database| database.members.retain(|id, (it, _)| (*id, it.writer) != (node, writer)))
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

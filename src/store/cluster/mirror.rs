@@ -11,7 +11,7 @@ use super::bucket::Bucket;
 use super::cache::{Cache, as_usize};
 use super::directory::Directory;
 use super::downloads::Downloads;
-use super::format::{Entry, Retained};
+use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
 use super::writer::Queue;
 use super::{IS_SMALL, Limits, Setup};
@@ -38,6 +38,8 @@ pub struct Mirror {
 
 #[derive(Default)]
 pub(super) struct State {
+    /// The format that the cluster writes.
+    pub(super) format: u8,
     pub(super) directory: Directory,
     /// The commits that the replica lacks.
     unfolded: Vec<Vec<u8>>,
@@ -77,6 +79,8 @@ impl State {
             self.unfolded.push(commit.clone());
         } else if let Entry::Checkpoints(list) = entry {
             self.checkpoints.clone_from(list);
+        } else if let Entry::Claim { format, .. } = entry {
+            self.format = *format;
         }
         self.directory.apply(entry)
     }
@@ -91,14 +95,16 @@ impl Mirror {
     /// Starts from a checkpoint, or from nothing. Of the checkpoint's bytes only `meta.db` is downloaded.
     pub(super) fn load(setup: Setup, bucket: Bucket, manifest: Option<Manifest>) -> Result<Self, StoreError> {
         let (replica, state) = match manifest {
-            None => (Replica::create(&setup.cache_root)?, State::default()),
+            None => (Replica::create(&setup.cache_root)?, State { format: setup.format, ..State::default() }),
             Some(mut manifest) => {
+                let format = manifest.format;
+                check_format("the newest checkpoint", format, setup.format)?;
                 download_meta(&setup, &bucket, &manifest)?;
                 let checkpoints = std::mem::take(&mut manifest.checkpoints);
                 let directory = Directory::of(manifest);
                 let directory =
                     directory.map_err(|error| StoreError::Damaged(format!("the newest manifest: {error}")))?;
-                (Replica::open(&setup.cache_root)?, State { directory, checkpoints, ..State::default() })
+                (Replica::open(&setup.cache_root)?, State { format, directory, checkpoints, ..State::default() })
             }
         };
         let (cache, replica, state) =
@@ -182,6 +188,15 @@ impl Mirror {
 
     pub fn cluster_id(&self) -> &str {
         self.bucket.id()
+    }
+
+    pub fn format(&self) -> u8 {
+        self.state.lock().format
+    }
+
+    /// The node id and the writer of this process.
+    pub fn member(&self) -> (i32, i64) {
+        (self.setup.node, self.setup.writer)
     }
 
     pub fn limits(&self) -> Limits {

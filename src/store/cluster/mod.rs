@@ -8,7 +8,8 @@
 //! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
 //! | `format`, `manifest` | The encodings of groups and of checkpoints |
 //! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
-//! | `cache`, `downloads`, `eviction` | The bytes on the local disk |
+//! | `cache`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
+//! | `members` | What brokers tell each other |
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
 //! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
@@ -39,6 +40,7 @@ mod packing;
 mod restore;
 mod rows;
 mod spans;
+mod warming;
 mod writer;
 
 use std::path::PathBuf;
@@ -56,11 +58,13 @@ pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
 pub use restore::{RestoreRequest, Restored, leave, restore};
 pub use rows::ClusterRows;
-pub use writer::{Writer, is_deposed};
+pub use warming::Warmer;
+pub use writer::{DEPOSED, Writer, is_deposed};
 
 use crate::engine::Now;
 use crate::store::disk::Disk;
 use backend::{Objects, SharedJournal};
+use members::Contact;
 
 /// Tests and the simulator use sizes with which a short run crosses every limit.
 const IS_SMALL: bool = cfg!(any(test, simulator));
@@ -103,6 +107,10 @@ pub struct Setup {
     /// The id of the cluster if this process is the one to create it.
     pub fresh_id: String,
     pub limits: Limits,
+    /// The highest format that this release knows.
+    pub format: u8,
+    /// `None` for a command, which is no member.
+    pub contact: Option<Contact>,
     /// Whether threads run [`Mirror::run_downloads`]. Otherwise each read downloads for itself.
     pub has_download_threads: bool,
 }

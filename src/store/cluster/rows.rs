@@ -9,7 +9,7 @@ use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
 use crate::store::StoreError;
-use crate::store::meta::{CoordinatorStore, Startup, encode_commit};
+use crate::store::meta::{CoordinatorStore, Startup, changes_rules, encode_commit};
 
 /// Commits are refused while this much waits for the database, or for the replica.
 const MAX_WAITING_BYTES: usize = if IS_SMALL { 1 << 20 } else { 16 << 20 };
@@ -26,22 +26,26 @@ impl ClusterRows {
         let wall_ms = mirror.setup.timing.now().wall_ms;
         let Startup { rows, starts, commit } =
             mirror.with_replica(|replica| replica.startup(mirror.cluster_id(), wall_ms))?;
-        store.send(commit)?;
+        store.send(commit, false)?;
         Ok((store, rows, starts))
     }
 
-    fn send(&self, commit: Vec<u8>) -> Result<(), StoreError> {
+    fn send(&self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
         let mut state = self.writer.mirror.state.lock();
         if state.queue.bytes.max(state.unfolded_bytes) > MAX_WAITING_BYTES {
             return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
         }
-        state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))
+        state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;
+        has_rules.then(|| state.queue.mark_rules());
+        Ok(())
     }
 }
 
 impl CoordinatorStore for ClusterRows {
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
-        self.send(encode_commit(self.written + 1, rows)?)?;
+        let commit = encode_commit(self.written + 1, rows)?;
+        let has_rules = changes_rules(&commit);
+        self.send(commit, has_rules)?;
         self.written += 1;
         Ok(self.written)
     }

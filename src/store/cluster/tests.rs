@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::backend::{Position, Row};
 use super::cache::Local;
-use super::format::{Entry, FORMAT, Group, ObjectName, Piece, Retained, seal};
+use super::format::{Entry, Group, ObjectName, Piece, Retained, seal};
 use super::garbage::retain;
 use super::manifest::{ListedFile, Manifest};
 use super::node::Content;
@@ -47,7 +47,7 @@ fn group() -> Group {
         Entry::Checkpoints(vec![retained(6, true)]),
         Entry::Resign,
     ];
-    Group { predecessor: 10, wall_ms: 11, confirmed: 6, entries }
+    Group { format: 1, predecessor: 10, wall_ms: 11, confirmed: 6, entries }
 }
 
 fn file(number: u64, inline: &'static [u8], all: Spans<Piece>) -> ListedFile {
@@ -63,7 +63,7 @@ fn file(number: u64, inline: &'static [u8], all: Spans<Piece>) -> ListedFile {
 fn manifest() -> Manifest {
     let files = vec![file(1, b"small", Spans::default()), file(2, b"", pieces([piece(1, 0..3, 9), piece(2, 3..8, 9)]))];
     let (checkpoints, meta) = (vec![retained(6, false)], pieces([piece(3, 0..9, 9)]));
-    Manifest { checkpoints, next_file: 3, meta, dirs: vec!["t-0".to_owned()], files }
+    Manifest { format: 1, checkpoints, next_file: 3, meta, dirs: vec!["t-0".to_owned()], files }
 }
 
 /// Databases and buckets hold these bytes, so every later release must read them.
@@ -92,8 +92,8 @@ fn a_flipped_bit_a_cut_and_another_position_are_damage() {
 
 #[test]
 fn a_newer_format_is_named() {
-    let claim = Group { entries: vec![Entry::Claim { node: 1, format: FORMAT + 1 }], ..Group::default() }.encode(AT);
-    for row in [claim, Row { at: AT, body: seal(Writer::versioned(FORMAT + 1), AT) }] {
+    let claim = Group { entries: vec![Entry::Claim { node: 1, format: u8::MAX }], ..group() }.encode(AT);
+    for row in [claim, Row { at: AT, body: seal(Writer::versioned(u8::MAX), AT) }] {
         assert!(Group::decode(&row).unwrap_err().to_string().ends_with("start a newer release"));
     }
 }

@@ -12,7 +12,7 @@ use super::IS_SMALL;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
-use super::members::{announce, halted_advice};
+use super::members::{Condition, announce, halted_advice};
 use super::mirror::{Mirror, State};
 use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
@@ -21,7 +21,7 @@ use crate::store::StoreError;
 /// A group holds this much, or one larger entry. Larger groups are no faster, and keep small ones waiting.
 pub(super) const GROUP_BYTES: usize = if IS_SMALL { 2_000 } else { 1 << 20 };
 const LONGEST_PAUSE_MS: u64 = 250;
-const DEPOSED: &str = "another broker has taken over";
+pub const DEPOSED: &str = "another broker has taken over";
 
 /// Whether the error means only that this process no longer leads.
 pub fn is_deposed(error: &StoreError) -> bool {
@@ -38,6 +38,8 @@ pub(super) struct Queue {
     groups: u64,
     /// How many of the entries changed a file or a row.
     changes: u64,
+    /// The value of `pushed` after each waiting commit that changes ACLs or credentials.
+    rules: VecDeque<u64>,
 }
 
 impl Queue {
@@ -49,6 +51,11 @@ impl Queue {
         let overtaken = self.entries.pop_back_if(|last| overtakes && matches!(last, Some(Entry::Rows(_))));
         self.entries.push_back(entry);
         self.entries.extend(overtaken);
+    }
+
+    /// Marks the last entry as one that followers must apply before its change is answered.
+    pub(super) fn mark_rules(&mut self) {
+        self.rules.push_back(self.pushed);
     }
 
     /// Returns the entries of the next group, and whether it ends at a cut.
@@ -83,6 +90,7 @@ pub struct Writer {
     pub(super) control: Mutex<Box<dyn SharedJournal>>,
     names: Mutex<Names>,
     confirmed: AtomicI64,
+    rules_group: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
     journal_bytes: AtomicU64,
@@ -94,6 +102,8 @@ pub struct Writer {
 
 struct Appender {
     chain: Chain,
+    /// The format of the last claim that is in a group.
+    format: u8,
     /// How many entries and groups of the [`Queue`] are formed, and how many are confirmed.
     formed: (u64, u64),
     confirmed: (u64, u64),
@@ -125,14 +135,23 @@ impl Writer {
     /// `chain` ends with this process's confirmed claim.
     pub(super) fn new(mirror: Arc<Mirror>, chain: Chain, claim: i64) -> Arc<Self> {
         let (setup, at) = (&mirror.setup, chain.confirmed);
-        let appender =
-            Appender { chain, formed: (0, 0), confirmed: (0, 0), failures: 0, resyncs: 0, trimmed: None, last_cut: at };
+        let appender = Appender {
+            chain,
+            format: mirror.format(),
+            formed: (0, 0),
+            confirmed: (0, 0),
+            failures: 0,
+            resyncs: 0,
+            trimmed: None,
+            last_cut: at,
+        };
         let names = Names { next: ObjectName { claim, counter: 0, writer: setup.writer }, open: SortedSet::new() };
         Arc::new(Self {
             appender: Mutex::new(appender),
             control: Mutex::new((setup.connect)()),
             names: Mutex::new(names),
             confirmed: AtomicI64::new(at.number),
+            rules_group: AtomicI64::new(at.number),
             renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
             journal_bytes: AtomicU64::new(0),
             appended_bytes: AtomicU64::new(0),
@@ -217,6 +236,9 @@ impl Writer {
         }
         queue.groups += 1;
         appender.formed = (queue.pushed - queue.entries.len() as u64, queue.groups);
+        while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.0).is_some() {
+            self.rules_group.store(end.number + 1, Ordering::Relaxed);
+        }
         drop(state);
         let raises = appender.trimmed.take() == Some((end.lap, appender.resyncs));
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap + i64::from(raises) };
@@ -224,7 +246,9 @@ impl Writer {
             appender.last_cut = at;
         }
         let (wall_ms, confirmed) = (setup.timing.now().wall_ms, appender.chain.confirmed.number);
-        Group { predecessor: end.writer, wall_ms, confirmed, entries }.encode(at)
+        let group = Group { format: appender.format, predecessor: end.writer, wall_ms, confirmed, entries };
+        appender.format = group.claimed_format().unwrap_or(appender.format);
+        group.encode(at)
     }
 
     /// The position of the last cut, once it is confirmed.
@@ -256,6 +280,18 @@ impl Writer {
         confirmed
     }
 
+    /// Removes this broker's row, once it has ended.
+    pub fn withdraw(&self) -> Result<(), Unavailable> {
+        self.control.lock().withdraw(self.mirror.setup.node, self.mirror.setup.writer)
+    }
+
+    /// Sends the claim from which on the cluster writes `format`. Releases that lack it stop there.
+    pub fn raise_format(&self, format: u8) -> io::Result<()> {
+        let mut state = self.mirror.state.lock();
+        let format = format.clamp(state.format, self.mirror.setup.format);
+        state.send(Entry::Claim { node: self.mirror.setup.node, format })
+    }
+
     /// Makes every [`confirm`](Self::confirm) fail from now on, also one that is retrying.
     pub fn end(&self, why: &str) {
         self.ended.get_or_init(|| why.to_owned());
@@ -267,9 +303,11 @@ impl Writer {
     }
 
     /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
-    pub fn announce(&self) -> Result<Roster, Unavailable> {
+    pub fn announce(&self, condition: Condition) -> Result<Roster, Unavailable> {
         let mut control = self.control.lock();
-        let roster = announce(&mut **control, &self.mirror.setup, true, self.position())?;
+        // A row that was withdrawn must not come back.
+        self.ended.get().map_or(Ok(()), |why| Err(Unavailable(why.clone())))?;
+        let roster = announce(&mut **control, &self.mirror.setup, (true, self.position()), condition)?;
         roster.halted.iter().for_each(|reason| self.end(&halted_advice(reason)));
         // What is appended during the call may be counted twice, but is never left out.
         let (counted, measured) = (self.journal_bytes(), control.bounds()?.bytes);
@@ -296,6 +334,12 @@ impl Writer {
     /// The number of the newest confirmed group.
     pub fn position(&self) -> i64 {
         self.confirmed.load(Ordering::Relaxed)
+    }
+
+    /// The number of the newest group that may have changed ACLs or credentials. At first that is the claim, because the
+    /// last leader may have ended before its followers had its last change.
+    pub fn rules_group(&self) -> i64 {
+        self.rules_group.load(Ordering::Relaxed)
     }
 
     /// When the last successful append began. Nobody has taken over before then.

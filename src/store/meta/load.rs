@@ -45,11 +45,11 @@ impl Tables<'_> {
             let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
         })?;
+        let LoadedRows { topics, parts, .. } = self.load_catalog()?;
         Ok(LoadedRows {
             id_counters: marks.first().copied().unwrap_or_default(),
-            topics: self
-                .rows("topic", "SELECT body FROM topic", |row| Ok(Topic::decode(row.get_ref(0)?.as_blob()?).ok()))?,
-            parts: self.rows("part", "SELECT * FROM part", |row| Ok(Some(part(row)?)))?,
+            topics,
+            parts,
             groups: self.rows("grp", "SELECT id, body FROM grp", |row| {
                 let group = GroupRow::decode(row.get_ref(1)?.as_blob()?);
                 let id = GroupId::from(row.get_ref(0)?.as_str()?);
@@ -90,10 +90,21 @@ impl Tables<'_> {
                 Ok(body::pending_markers(row.get_ref(1)?.as_blob()?)
                     .map(|markers| (decision_id.cast_unsigned(), markers)))
             })?,
-            quotas: self.load_quotas()?,
-            subscriptions: self.load_subscriptions()?,
-            ..self.load_access()?
+            ..self.load_rules()?
         })
+    }
+
+    pub(super) fn load_catalog(&self) -> Result<LoadedRows, StoreError> {
+        Ok(LoadedRows {
+            topics: self
+                .rows("topic", "SELECT body FROM topic", |row| Ok(Topic::decode(row.get_ref(0)?.as_blob()?).ok()))?,
+            parts: self.rows("part", "SELECT * FROM part", |row| Ok(Some(part(row)?)))?,
+            ..LoadedRows::default()
+        })
+    }
+
+    pub(super) fn load_rules(&self) -> Result<LoadedRows, StoreError> {
+        Ok(LoadedRows { quotas: self.load_quotas()?, subscriptions: self.load_subscriptions()?, ..self.load_access()? })
     }
 
     pub(super) fn rows<T>(

@@ -219,6 +219,12 @@ impl<'a> Encoded<'a> {
     }
 }
 
+/// Whether a commit has one of the rare statements, which change ACLs, credentials, quotas, subscriptions or the epoch.
+pub fn changes_rules(commit: &[u8]) -> bool {
+    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.number > Statement::DropGroupConfigs as u8)
+}
+
 /// Returns the bytes that it has skipped.
 #[inline(always)]
 fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {

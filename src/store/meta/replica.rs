@@ -4,6 +4,7 @@
 //! which a checkpoint copies.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension};
 
@@ -12,6 +13,7 @@ use super::checksum::{Checksum, unreadable};
 use super::load::Tables;
 use super::redo::{self, KnownRows};
 use super::{accept_copy, access, quotas, schema, subscriptions};
+use crate::engine::access::Access;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
@@ -30,6 +32,14 @@ pub struct Startup {
     pub starts: Incarnations,
     /// Stores the new incarnation. It must be the leader's first commit.
     pub commit: Vec<u8>,
+}
+
+/// What a follower needs in order to greet clients and log them in.
+#[derive(Debug, Default)]
+pub struct ClientRules {
+    pub access: Arc<Access>,
+    /// That of the last leader.
+    pub incarnation: i32,
 }
 
 /// Encodes a commit for [`Replica::apply`].
@@ -134,11 +144,27 @@ impl Replica {
         Tables { db: &self.db }.load()
     }
 
+    pub fn client_rules(&self) -> Result<ClientRules, StoreError> {
+        let mut rows = Tables { db: &self.db }.load_rules().map_err(broken)?;
+        Ok(ClientRules { access: Arc::new(rows.take_access()), incarnation: self.incarnation()?.unwrap_or(0) })
+    }
+
+    /// Reads only the topics and their partitions, and the incarnations that a take-over would have.
+    pub fn logs(&self, wall_ms: i64) -> Result<(LoadedRows, Incarnations), StoreError> {
+        Ok((Tables { db: &self.db }.load_catalog().map_err(broken)?, self.next_starts(wall_ms)?))
+    }
+
+    fn incarnation(&self) -> Result<Option<i32>, StoreError> {
+        self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional().map_err(broken)
+    }
+
+    fn next_starts(&self, wall_ms: i64) -> Result<Incarnations, StoreError> {
+        Ok(Incarnations::take_over(ranges(&self.db).map_err(broken)?, self.incarnation()?, wall_ms))
+    }
+
     /// Reads all rows and chooses the next incarnation, without storing it.
     pub fn startup(&self, cluster_id: &str, wall_ms: i64) -> Result<Startup, StoreError> {
-        let rows = self.load()?;
-        let before = self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional();
-        let starts = Incarnations::take_over(ranges(&self.db).map_err(broken)?, before.map_err(broken)?, wall_ms);
+        let (rows, starts) = (self.load()?, self.next_starts(wall_ms)?);
         Ok(Startup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
     }
 }

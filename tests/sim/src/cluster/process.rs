@@ -164,6 +164,10 @@ impl SharedJournal for Process {
         self.journal.announce(me, leads)
     }
 
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
+        self.journal.withdraw(node, writer)
+    }
+
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
         self.journal.halt(reason)
     }

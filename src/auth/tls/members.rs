@@ -1,0 +1,149 @@
+//! TLS between the members of a cluster. Each makes a key at startup, and publishes the hash of its certificate in the
+//! database. So only those who may write there can take part, and no operator has to manage these certificates.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::client::Resumption;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::version::TLS13;
+use rustls::{
+    ClientConfig, CommonState, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
+};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::TlsAcceptor;
+
+use super::{ClientStream, Metered, ServerStream, connect, provider};
+use crate::auth::sha256;
+
+const NAME: &str = "member.oncelog";
+
+/// The SHA-256 of a certificate.
+pub type Fingerprint = [u8; 32];
+
+pub struct MemberKey {
+    pub fingerprint: Fingerprint,
+    client: Arc<ClientConfig>,
+    server: TlsAcceptor,
+}
+
+impl MemberKey {
+    pub fn generate() -> Result<Self, Box<dyn std::error::Error>> {
+        let made = rcgen::generate_simple_self_signed([NAME.to_owned()])?;
+        let (chain, key) =
+            (vec![made.cert.der().clone()], PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into()));
+        let verifier = Arc::new(OwnerOfKey(provider().signature_verification_algorithms));
+        let mut client = ClientConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::<OwnerOfKey>::clone(&verifier))
+            .with_client_auth_cert(chain.clone(), key.clone_key())?;
+        let mut server = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(chain, key)?;
+        client.resumption = Resumption::disabled();
+        (server.session_storage, server.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+        Ok(Self { fingerprint: sha256(made.cert.der()), client: Arc::new(client), server: Arc::new(server).into() })
+    }
+
+    /// Fails with `InvalidData` unless the other side has the key of the certificate with this hash.
+    pub async fn connect<S>(&self, socket: S, expected: &Fingerprint) -> io::Result<ClientStream<S>>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let stream = connect(Arc::clone(&self.client), NAME, socket).await?;
+        check(stream.get_ref().1, |found| found == expected).map(|()| stream)
+    }
+
+    /// Fails with `InvalidData` unless the other side has the key of a certificate for which `is_member` holds.
+    pub async fn accept<S>(
+        &self,
+        socket: S,
+        is_member: impl FnOnce(&Fingerprint) -> bool,
+    ) -> io::Result<ServerStream<S>>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let mut stream = self.server.accept(Metered::new(socket)).await?;
+        check(stream.get_ref().1, is_member)?;
+        stream.get_mut().0.lift();
+        Ok(stream)
+    }
+}
+
+fn check(connection: &CommonState, is_wanted: impl FnOnce(&Fingerprint) -> bool) -> io::Result<()> {
+    match connection.peer_certificates() {
+        Some([certificate]) if is_wanted(&sha256(certificate)) => Ok(()),
+        Some(_) | None => {
+            Err(io::Error::new(io::ErrorKind::InvalidData, "its certificate is not the one in the database"))
+        }
+    }
+}
+
+/// Verifies only that the other side owns the key of its certificate. [`check`] then decides whether that is a member's.
+#[derive(Debug)]
+struct OwnerOfKey(WebPkiSupportedAlgorithms);
+
+/// The methods that the verifiers of both sides have.
+macro_rules! verify_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            _: &[u8],
+            _: &CertificateDer<'_>,
+            _: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            Err(Error::General("members use TLS 1.3".to_owned()))
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls13_signature(message, certificate, signature, &self.0)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            vec![SignatureScheme::ECDSA_NISTP256_SHA256]
+        }
+    };
+}
+
+impl ServerCertVerifier for OwnerOfKey {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+impl ClientCertVerifier for OwnerOfKey {
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}

@@ -1,0 +1,62 @@
+//! `oncelog cluster handover` and `upgrade`. They ask the leader, through the admin port of any broker.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde::de::DeserializeOwned;
+
+use crate::cli::{Credentials, values};
+use crate::clock::Clock;
+use crate::config::HostPort;
+use crate::http::admin::cluster::{ClusterView, Handover, Upgrade};
+use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
+
+/// A follower holds a request for eight seconds while no broker leads.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ViaAdmin {
+    /// The admin port of any broker (default: admin.bind)
+    #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
+    pub admin: Option<HostPort>,
+    #[command(flatten)]
+    pub credentials: Credentials,
+}
+
+fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operator: &str) -> Result<T, String> {
+    let response = call_admin(port, &AdminRequest { method, path, operator: Some(operator) }, REQUEST_TIMEOUT);
+    parse_body(&response.map_err(AdminError::with_advice)?.success()?)
+}
+
+/// Returns once another broker serves as the leader.
+pub fn hand_over(port: &AdminPort, operator: &str) -> Result<String, String> {
+    let Handover { from, .. } = call(port, "POST", "/v1/cluster/handover", operator)?;
+    let clock = Clock::system();
+    loop {
+        // If this is the old leader's port, it answers again when that broker follows.
+        let why = match call(port, "GET", "/v1/cluster", operator) {
+            Ok(ClusterView { leader, .. }) if leader != from => {
+                return Ok(format!("Node {from} has handed over, and node {leader} leads.\n"));
+            }
+            Ok(_) => format!("node {from} leads"),
+            Err(why) => why,
+        };
+        if clock.exact() > HANDOVER_TIMEOUT {
+            return Err(format!("the hand-over has begun, but no other leader was seen within a minute: {why}"));
+        }
+        std::thread::sleep(POLL);
+    }
+}
+
+pub fn upgrade(port: &AdminPort, operator: &str) -> Result<String, String> {
+    Ok(match call(port, "POST", "/v1/cluster/upgrade", operator)? {
+        Upgrade { previous_format, format } if previous_format == format => {
+            format!("The cluster writes format {format}, and its brokers know no newer one.\n")
+        }
+        Upgrade { format, .. } => {
+            format!("The cluster now writes format {format}. Releases without it can no longer join.\n")
+        }
+    })
+}

@@ -1,0 +1,111 @@
+//! `/v1/cluster` shows the members of a cluster, moves its lead and raises its format.
+
+use hyper::StatusCode;
+use serde::{Deserialize, Serialize};
+
+use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
+use crate::engine::access::Operation;
+use crate::http::ApiError;
+use crate::http::response::json;
+use crate::http::v1::{Requester, SHUTTING_DOWN};
+use crate::runtime::cluster::{Description, Leadership};
+
+pub(super) const ROUTES: &[Route] = &[
+    get("/v1/cluster", Right::OnCluster(Operation::Describe), |call| Box::pin(describe(call))),
+    post("/v1/cluster/handover", Right::OnCluster(Operation::Alter), |call| Box::pin(hand_over(call))),
+    post("/v1/cluster/upgrade", Right::OnCluster(Operation::Alter), |call| Box::pin(upgrade(call))),
+];
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ClusterView {
+    /// The node id of the leader, which has answered.
+    pub leader: i32,
+    /// The format in which the cluster stores its data.
+    pub format: u8,
+    pub members: Vec<MemberView>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct MemberView {
+    pub node_id: i32,
+    /// `leader` or `follower`.
+    pub role: String,
+    /// `warm`, `cold` or `joining`.
+    pub state: String,
+    pub release: String,
+    /// The highest format that its release knows.
+    pub format: u8,
+    pub rack: Option<String>,
+    /// The advertised address of each listener.
+    pub addresses: Vec<String>,
+    /// The age of the last group when it read that; 0 for the leader.
+    pub lag_ms: i64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Handover {
+    /// The node id of the leader that resigns.
+    pub from: i32,
+    /// Those of the followers that can take over at once.
+    pub candidates: Vec<i32>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Upgrade {
+    pub previous_format: u8,
+    pub format: u8,
+}
+
+impl ClusterView {
+    pub(crate) fn of(leadership: &Leadership) -> Self {
+        let member = |member: &Description| {
+            let listeners = member.contact.iter().flat_map(|contact| &contact.listeners);
+            MemberView {
+                node_id: member.node,
+                role: member.role().to_owned(),
+                state: member.condition.standing.as_str().to_owned(),
+                release: member.release.clone(),
+                format: member.format,
+                rack: member.contact.as_ref().and_then(|contact| contact.rack.clone()),
+                addresses: listeners.map(|(_, address)| address.to_string()).collect(),
+                lag_ms: member.condition.lag_ms,
+            }
+        };
+        let (mirror, members) = (leadership.writer.mirror(), leadership.membership.view().members);
+        Self { leader: mirror.member().0, format: mirror.format(), members: members.iter().map(member).collect() }
+    }
+}
+
+fn leadership(call: &Call) -> Result<&Leadership, ApiError> {
+    let leadership =
+        call.ops()?.broker.leadership().ok_or_else(|| ApiError::conflict("this broker is a single node"))?;
+    leadership.outage().map_or(Ok(leadership), |why| Err(ApiError::unavailable(why)))
+}
+
+fn audit<T>(Requester { operator, address }: &Requester, action: &str, done: Result<T, String>) -> Result<T, ApiError> {
+    match &done {
+        Ok(_) => tracing::warn!(target: "oncelog::audit", action, ?operator, address, "operator action"),
+        Err(why) => {
+            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "operator action refused")
+        }
+    }
+    done.map_err(ApiError::conflict)
+}
+
+async fn describe(call: Call) -> RouteResult {
+    ok(&ClusterView::of(leadership(&call)?))
+}
+
+async fn hand_over(call: Call) -> RouteResult {
+    let (leadership, requester) = (leadership(&call)?, call.requester()?);
+    let candidates = audit(&requester, "handover", leadership.request_handover())?;
+    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().member().0, candidates }))
+}
+
+async fn upgrade(call: Call) -> RouteResult {
+    let (leadership, requester) = (leadership(&call)?, call.requester()?);
+    let previous_format = leadership.writer.mirror().format();
+    let format = audit(&requester, "upgrade", leadership.upgrade())?;
+    let is_confirmed = call.ops()?.broker.confirm_lead().await;
+    if is_confirmed { ok(&Upgrade { previous_format, format }) } else { Err(ApiError::unavailable(SHUTTING_DOWN)) }
+}

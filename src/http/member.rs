@@ -1,0 +1,156 @@
+//! The HTTP ports of a cluster's broker. A follower answers probes and scrapes itself, and forwards all else through a
+//! tunnel. The leader then checks the request as if it had arrived on its own port, from the same address.
+
+use std::error::Error;
+use std::sync::{Arc, OnceLock};
+
+use http_body_util::BodyExt;
+use http_body_util::combinators::UnsyncBoxBody;
+use hyper::body::{Body, Bytes, Incoming};
+use hyper::client::conn::http1;
+use hyper::{Method, Request, Response};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+
+use super::connections::{self, Listening, Remote};
+use super::console::{Console, guard, port as console};
+use super::{ApiError, admin};
+use crate::auth::tls::Acceptor;
+use crate::config::Config;
+use crate::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
+use crate::runtime::cluster::Lead;
+
+/// These describe the broker that is asked.
+const OWN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+
+type AnyError = Box<dyn Error + Send + Sync>;
+type AnyResponse = Response<UnsyncBoxBody<Bytes, AnyError>>;
+
+pub(crate) struct MemberPorts {
+    config: Arc<Config>,
+    dialer: Arc<Dialer>,
+    following: Arc<admin::Port>,
+    leading: OnceLock<(Arc<admin::Port>, Option<Arc<console::Port>>)>,
+}
+
+fn boxed(response: Response<impl Body<Data = Bytes, Error: Into<AnyError>> + Send + 'static>) -> AnyResponse {
+    response.map(|body| body.map_err(Into::into).boxed_unsync())
+}
+
+fn refusal(port: HttpPort, error: ApiError) -> AnyResponse {
+    let mut response = error.response();
+    (port == HttpPort::Console).then(|| guard::protect(response.headers_mut()));
+    boxed(response)
+}
+
+impl MemberPorts {
+    pub(crate) fn new(config: Arc<Config>, dialer: Arc<Dialer>, following: admin::Port) -> Arc<Self> {
+        Arc::new(Self { config, dialer, following: Arc::new(following), leading: OnceLock::new() })
+    }
+
+    /// Call this before the lead becomes [`Lead::Own`].
+    pub(crate) fn lead_with(&self, admin: admin::Port, console: Option<Console>) {
+        self.leading.get_or_init(|| (Arc::new(admin), console.map(console::Port::new)));
+    }
+
+    pub(crate) async fn serve_admin(self: Arc<Self>, listener: TcpListener, stop: watch::Receiver<bool>) {
+        let listening = self.following.listening(listener);
+        self.serve(HttpPort::Admin, listening, admin::MAX_CONNECTIONS, stop).await;
+    }
+
+    pub(crate) async fn serve_console(
+        self: Arc<Self>,
+        listener: TcpListener,
+        tls: Option<Arc<Acceptor>>,
+        stop: watch::Receiver<bool>,
+    ) {
+        let listening = Listening { listener, name: "console", tls, is_secured: self.config.is_secured() };
+        self.serve(HttpPort::Console, listening, console::MAX_CONNECTIONS, stop).await;
+    }
+
+    async fn serve(self: Arc<Self>, port: HttpPort, listening: Listening, most: usize, stop: watch::Receiver<bool>) {
+        let route = move |request, remote| Arc::clone(&self).route(port, request, remote);
+        connections::serve(listening, most, route, stop).await;
+    }
+
+    /// Serves the requests that followers forward to this broker.
+    pub(crate) fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
+        Box::new(move |stream, HttpClient { port, address, certificate }| {
+            let (ports, remote) = (Arc::clone(&self), Remote { address, certificate });
+            let route = move |request| Arc::clone(&ports).route(port, request, remote.clone());
+            Box::pin(connections::connection(Box::new(stream), route, stop.clone()))
+        })
+    }
+
+    async fn route(self: Arc<Self>, port: HttpPort, mut request: Request<Incoming>, remote: Remote) -> AnyResponse {
+        if self.leading.get().is_none() {
+            let is_own = OWN_PATHS.contains(&request.uri().path()) || !self.dialer.membership.view().is_open;
+            if port == HttpPort::Admin && is_own {
+                return boxed(Arc::clone(&self.following).respond(request, remote).await);
+            }
+            let reached = match self.admit(port, request) {
+                Ok(admitted) => (admitted, self.reach(port, &remote).await),
+                Err(error) => return refusal(port, error),
+            };
+            request = match reached {
+                (request, Ok(Reached::Itself)) => request,
+                (request, Ok(Reached::Leader(tunnel))) => {
+                    let failed =
+                        |why| refusal(port, ApiError::unavailable(format!("the leader has not answered: {why}")));
+                    return self.forward(*tunnel, request).await.map_or_else(failed, boxed);
+                }
+                (_, Err(why)) => return refusal(port, ApiError::unavailable(why)),
+            };
+        }
+        match (port, self.leading.get()) {
+            (HttpPort::Admin, Some((admin, _))) => boxed(Arc::clone(admin).respond(request, remote).await),
+            (HttpPort::Console, Some((_, Some(console)))) => {
+                boxed(Arc::clone(console).handle(request, remote.address).await)
+            }
+            _ => refusal(port, ApiError::unavailable("The leader runs without its console: check its console.bind.")),
+        }
+    }
+
+    /// What this broker's own settings forbid stays forbidden, whatever the leader's say.
+    fn admit(&self, port: HttpPort, request: Request<Incoming>) -> Result<Request<Incoming>, ApiError> {
+        let (head, body) = request.into_parts();
+        let is_change = !matches!(head.method, Method::GET | Method::HEAD);
+        match port {
+            HttpPort::Admin if is_change && self.config.admin.read_only => Err(ApiError::forbidden(admin::READ_ONLY)),
+            HttpPort::Console if is_change && self.config.console.read_only && head.uri.path() != "/v1/session" => {
+                Err(ApiError::forbidden(console::READ_ONLY))
+            }
+            HttpPort::Console => guard::admit(&head, &self.config.console),
+            HttpPort::Admin => Ok(()),
+        }
+        .map(|()| Request::from_parts(head, body))
+    }
+
+    async fn reach(&self, port: HttpPort, Remote { address, certificate }: &Remote) -> Result<Reached, String> {
+        self.dialer.membership.outage().map_or(Ok(()), Err)?;
+        let client = HttpClient { port, address: *address, certificate: certificate.clone() };
+        self.dialer.reach(&Hello::Http(client), Dialer::deadline()).await
+    }
+
+    /// The tunnel closes when the response is dropped, or when another broker leads.
+    async fn forward(
+        &self,
+        Tunnel { stream, lead }: Tunnel,
+        request: Request<Incoming>,
+    ) -> hyper::Result<Response<Incoming>> {
+        debug_assert!(matches!(lead, Lead::Other(_)), "a tunnel leads to another broker");
+        let ((mut sender, connection), dialer) =
+            (http1::handshake(TokioIo::new(stream)).await?, Arc::clone(&self.dialer));
+        #[expect(clippy::disallowed_methods, reason = "it carries the response's body after this call")]
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                // The response reports an error.
+                _ = connection => {}
+                () = dialer.lead_ends(lead) => {}
+            }
+        });
+        sender.send_request(request).await
+    }
+}

@@ -1,0 +1,240 @@
+//! Serves the Kafka connections of a cluster's broker. While it follows, a request is answered as `api/routing.rs` says, or
+//! is forwarded. Once it leads, the same connections reach its own handlers.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::tunnel::{Dialer, Hello, Reached, Tunnel};
+use crate::api::Call;
+use crate::api::routing::{self, Route};
+use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
+use crate::config::Config;
+use crate::engine::SortedMap;
+use crate::metrics::{FollowerResult, Metrics};
+use crate::runtime::cluster::{Lead, Membership};
+use crate::runtime::response_memory::{Lane, ResponseMemory};
+use crate::runtime::rounds::Rounds;
+use crate::wire::Api;
+use crate::wire::header::{self, RequestHeader};
+
+/// A tunnel takes one of the leader's connections, and most clients need theirs only now and then.
+const IDLE: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub struct Following(Arc<Shared>);
+
+struct Shared {
+    config: Arc<Config>,
+    metrics: Arc<Metrics>,
+    dialer: Arc<Dialer>,
+    handlers: OnceLock<Arc<dyn Service>>,
+    /// The unused tunnel of each connection, and since when. One in use belongs to its request, and ends with it.
+    idle: Mutex<SortedMap<u64, (Box<Tunnel>, Instant)>>,
+    responses: ResponseMemory,
+}
+
+impl Following {
+    pub fn new(config: Arc<Config>, metrics: Arc<Metrics>, dialer: Arc<Dialer>) -> Self {
+        let responses = ResponseMemory::of(config.memory.answer_bytes);
+        Self(Arc::new(Shared { config, metrics, dialer, handlers: OnceLock::new(), idle: Mutex::default(), responses }))
+    }
+
+    /// Call this before the lead becomes [`Lead::Own`].
+    pub fn lead_with(&self, handlers: Arc<dyn Service>) {
+        self.0.handlers.get_or_init(|| handlers);
+    }
+
+    /// Closes the tunnels that have been idle for long, or that lead to an earlier leader.
+    pub fn sweep(&self) {
+        let lead = self.0.membership().lead();
+        self.0.idle.lock().retain(|_, (tunnel, since)| tunnel.lead == lead && since.elapsed() < IDLE);
+    }
+
+    /// Returns the handlers, unless the request is a Produce that could overtake one that was refused before.
+    fn handlers_for(&self, peer: &Peer, api: Api) -> Option<&Arc<dyn Service>> {
+        self.0.handlers.get().filter(|_| api != Api::Produce || peer.state.has_refused_produce.get().is_none())
+    }
+
+    /// Never waits, so that pipelined requests stay in order.
+    fn refuse_produce(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        peer.state.has_refused_produce.get_or_init(|| ());
+        let refused = self.0.handlers.get().is_none().then(|| self.0.answer(peer, request)).flatten();
+        let handled = refused.unwrap_or(Handled::Close("a Produce came while this broker did not lead".into()));
+        Box::pin(std::future::ready(handled))
+    }
+}
+
+impl Service for Following {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        match self.handlers_for(peer, request.api) {
+            Some(handlers) => handlers.call(peer, request),
+            None if request.api == Api::Produce => self.refuse_produce(peer, request),
+            None => Box::pin(Arc::clone(&self.0).serve(Arc::clone(peer), request)),
+        }
+    }
+
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        match self.handlers_for(peer, request.api) {
+            Some(handlers) => handlers.refuse_long(peer, request),
+            None => self.refuse_produce(peer, request),
+        }
+    }
+
+    fn rounds(&self) -> Option<&Arc<Rounds>> {
+        self.0.handlers.get()?.rounds()
+    }
+
+    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+        let as_leader = || self.0.handlers.get().and_then(|handlers| handlers.cut_off());
+        let as_follower = async move {
+            tokio::select! {
+                biased;
+                _ = self.0.membership().view_when(|view| view.lead == Lead::Own) => {}
+                why = self.0.membership().cut_off() => return why,
+            }
+            let Some(cut_off) = as_leader() else { return std::future::pending().await };
+            cut_off.await
+        };
+        as_leader().or_else(|| Some(Box::pin(as_follower)))
+    }
+
+    fn outage(&self) -> Option<String> {
+        self.0.handlers.get().map_or_else(|| self.0.membership().outage(), |handlers| handlers.outage())
+    }
+
+    fn closed(&self, peer: &Peer) {
+        self.0.idle.lock().remove(&peer.connection);
+    }
+
+    fn has_memory_waiters(&self) -> bool {
+        self.0.responses.has_waiters() || self.0.handlers.get().is_some_and(|handlers| handlers.has_memory_waiters())
+    }
+
+    fn catalog_entries(&self) -> usize {
+        self.0.handlers.get().map_or(0, |handlers| handlers.catalog_entries())
+    }
+
+    fn abort_count(&self) -> u64 {
+        self.0.handlers.get().map_or(0, |handlers| handlers.abort_count())
+    }
+}
+
+impl Shared {
+    fn membership(&self) -> &Membership {
+        &self.dialer.membership
+    }
+
+    fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
+        let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
+        let handled = routing::answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
+        self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
+        Some(handled)
+    }
+
+    async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
+        self.try_serve(&peer, request).await.unwrap_or_else(|why| {
+            self.metrics.follower_request(FollowerResult::Failed);
+            Handled::Close(why.into())
+        })
+    }
+
+    async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        self.membership().outage().map_or(Ok(()), Err)?;
+        let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.
+        let is_answered = match self.membership().lead() {
+            Lead::Other(_) => true,
+            Lead::Vacant => route != Route::Empty,
+            Lead::Recovering | Lead::Own => route == Route::Local,
+        };
+        if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
+            return Ok(handled);
+        }
+        loop {
+            let reached = peer.state.presence.look_after(self.tunnel_of(peer, deadline)).await?;
+            let tunnel = match (reached, self.handlers.get()) {
+                _ if peer.state.presence.is_gone() => return Ok(Handled::Nothing),
+                (Reached::Itself, Some(handlers)) => return Ok(handlers.call(peer, request).await),
+                (Reached::Itself, None) => return Err("the broker is starting".to_owned()),
+                (Reached::Leader(tunnel), _) => tunnel,
+            };
+            let lead = tunnel.lead;
+            if !matches!(route, Route::Forward | Route::Lookup)
+                && let Some(handled) = self.answer(peer, request.clone())
+            {
+                return Ok(handled);
+            }
+            let forwarded = self.forward(peer, tunnel, &request);
+            let forwarded = match route {
+                Route::Lookup => timeout_at(deadline, forwarded).await.unwrap_or_else(|late| Err(late.into())),
+                Route::Local | Route::Empty | Route::NotLeader | Route::NotCoordinator | Route::Forward => {
+                    forwarded.await
+                }
+            };
+            match forwarded {
+                Ok(handled) => return Ok(handled),
+                Err(_) if route == Route::Lookup && Instant::now() < deadline => self.dialer.pause(lead).await,
+                Err(error) => return Err(format!("the leader has not answered a forwarded {}: {error}", request.api)),
+            }
+        }
+    }
+
+    async fn tunnel_of(&self, peer: &Peer, deadline: Instant) -> Result<Reached, String> {
+        let idle = self.idle.lock().remove(&peer.connection);
+        if let Some((mut tunnel, _)) = idle.filter(|(tunnel, _)| tunnel.lead == self.membership().lead()) {
+            // The leader sends nothing unasked, so a tunnel that can be read is closed.
+            if timeout(Duration::ZERO, tunnel.stream.read_u8()).await.is_err() {
+                return Ok(Reached::Leader(tunnel));
+            }
+        }
+        let (listener, principal, software) =
+            (peer.listener.clone(), peer.principal.clone(), peer.state.software.get());
+        let hello = Hello::Kafka { address: peer.address, listener, principal, software: software.cloned() };
+        self.dialer.reach(&hello, deadline).await
+    }
+
+    async fn forward(&self, peer: &Peer, mut tunnel: Box<Tunnel>, request: &Incoming) -> io::Result<Handled> {
+        let lead = tunnel.lead;
+        let handled = tokio::select! {
+            biased;
+            handled = self.exchange(&mut tunnel, request) => handled?,
+            () = self.dialer.lead_ends(lead) => return Err(io::Error::other("it no longer leads")),
+        };
+        self.metrics.follower_request(FollowerResult::Forwarded);
+        self.idle.lock().insert(peer.connection, (tunnel, Instant::now()));
+        Ok(handled)
+    }
+
+    async fn exchange(&self, Tunnel { stream, .. }: &mut Tunnel, request: &Incoming) -> io::Result<Handled> {
+        let Incoming { api, version, correlation_id, ref client_id, ref body } = *request;
+        let head = RequestHeader { correlation_id, client_id: client_id.clone() };
+        stream
+            .write_all(&header::request_head(api, version, &head, body.len()).ok_or(io::ErrorKind::InvalidInput)?)
+            .await?;
+        stream.write_all(body).await?;
+        stream.flush().await?;
+        let length = usize::try_from(stream.read_u32().await?).unwrap_or(usize::MAX);
+        let has_tags = api.has_response_tags(version);
+        let is_expected = stream.read_i32().await? == correlation_id && !(has_tags && stream.read_u8().await? != 0);
+        let length =
+            length.checked_sub(4 + usize::from(has_tags)).filter(|_| is_expected).ok_or(io::ErrorKind::InvalidData)?;
+        let lane = if routing::route(api) == Route::Lookup { Lane::Lookups } else { Lane::Reports };
+        let reserved = match length {
+            ..=SHORT_RESPONSE_BYTES => None,
+            _ => Some(self.responses.reserve(lane, length).await),
+        };
+        let mut body = vec![0; length];
+        stream.read_exact(&mut body).await?;
+        Ok(match reserved {
+            Some(mut reserved) => Handled::Response(vec![reserved.bind(Bytes::from(body))]),
+            None => Handled::Short(body),
+        })
+    }
+}

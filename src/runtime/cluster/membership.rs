@@ -1,0 +1,222 @@
+//! What a broker's ports know about its cluster: who leads, who else is there, and whether they may serve.
+//!
+//! A follower logs clients in with its own copy of the credentials, but only while it holds a *lease*. The lease runs from
+//! a moment at which its row was renewed, once it has read all that the journal had after that. So a member that has not
+//! applied a change is harmless a lease later, and the leader can answer the change then (`settling.rs`).
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use crate::metrics::Metrics;
+use crate::runtime::readiness::Readiness;
+use crate::store::cluster::Timing;
+use crate::store::cluster::members::{Contact, Description, Standing};
+use crate::store::meta::ClientRules;
+
+/// How long a follower holds a request while it reaches no leader.
+pub const HOLD_MS: i64 = 8_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Lead {
+    #[default]
+    Vacant,
+    /// The process with this writer number has written last. It may be dead.
+    Other(i64),
+    /// This broker has won its claim, and does not serve yet.
+    Recovering,
+    Own,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct View {
+    pub lead: Lead,
+    /// By node id.
+    pub members: Arc<[Description]>,
+    /// Whether the ports for clients should be open. They stay so.
+    pub is_open: bool,
+}
+
+impl View {
+    /// The other broker that leads, if its row is known.
+    pub fn leader(&self) -> Option<&Description> {
+        self.members.iter().find(|member| Lead::Other(member.writer) == self.lead)
+    }
+
+    /// The followers that serve clients.
+    pub fn followers(&self) -> impl Iterator<Item = (&Description, &Contact)> {
+        let serving = self.members.iter().filter(|it| !it.leads && it.condition.standing > Standing::Joining);
+        serving.filter_map(|member| Some((member, member.contact.as_ref()?)))
+    }
+}
+
+pub struct Membership {
+    timing: Arc<dyn Timing>,
+    view: watch::Sender<View>,
+    rules: Mutex<Option<Arc<ClientRules>>>,
+    lease_end_mono_ms: AtomicI64,
+    lease_passed: Notify,
+    /// What the broker is doing or waiting for, while it does not serve.
+    pub status: Arc<Mutex<String>>,
+    /// Why a take-over would need downloads.
+    cold: Mutex<Option<String>>,
+    was_warm: OnceLock<()>,
+    /// Since when the tunnel to this leader has failed, and why.
+    unreached: Mutex<Option<(Lead, i64, String)>>,
+}
+
+impl Membership {
+    pub fn new(timing: Arc<dyn Timing>) -> Self {
+        Self {
+            timing,
+            view: watch::Sender::default(),
+            rules: Mutex::new(None),
+            lease_end_mono_ms: AtomicI64::new(i64::MIN),
+            lease_passed: Notify::new(),
+            status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
+            cold: Mutex::new(Some("the cache is being warmed".to_owned())),
+            was_warm: OnceLock::new(),
+            unreached: Mutex::new(None),
+        }
+    }
+
+    /// The clock of its lease.
+    pub fn timing(&self) -> &Arc<dyn Timing> {
+        &self.timing
+    }
+
+    pub fn set_status(&self, text: &str) {
+        let mut shown = self.status.lock();
+        if *shown != text {
+            text.clone_into(&mut shown);
+            tracing::info!("cluster: {text}");
+        }
+    }
+
+    pub fn view(&self) -> View {
+        self.view.borrow().clone()
+    }
+
+    pub fn lead(&self) -> Lead {
+        self.view.borrow().lead
+    }
+
+    /// Waits for a view that `is_wanted`.
+    pub async fn view_when(&self, is_wanted: impl FnMut(&View) -> bool) -> View {
+        // The sender lives as long as `self`.
+        self.view.subscribe().wait_for(is_wanted).await.map(|view| view.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether that is news.
+    pub fn set_lead(&self, lead: Lead) -> bool {
+        self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
+    }
+
+    pub(super) fn set_members(&self, members: Vec<Description>) {
+        self.view.send_modify(|view| view.members = members.into());
+    }
+
+    pub(super) fn open(&self) {
+        self.view.send_if_modified(|view| !std::mem::replace(&mut view.is_open, true));
+    }
+
+    /// Returns `None` until the broker has joined. A login must also check for an [`outage`](Self::outage).
+    pub fn rules(&self) -> Option<Arc<ClientRules>> {
+        self.rules.lock().clone()
+    }
+
+    pub(super) fn set_rules(&self, rules: ClientRules) {
+        *self.rules.lock() = Some(Arc::new(rules));
+    }
+
+    pub(super) fn renew(&self, end_mono_ms: i64) {
+        self.lease_end_mono_ms.fetch_max(end_mono_ms, Ordering::Release);
+    }
+
+    /// Whether a follower has ever been up to date. One without a row of its own gets a lease that has passed already.
+    pub(super) fn has_read_journal(&self) -> bool {
+        self.lease_end_mono_ms.load(Ordering::Acquire) > i64::MIN
+    }
+
+    pub fn has_lease(&self) -> bool {
+        self.timing.now().mono_ms < self.lease_end_mono_ms.load(Ordering::Acquire)
+    }
+
+    /// Why the broker serves no client now.
+    pub fn outage(&self) -> Option<String> {
+        (!self.has_lease()).then(|| format!("this broker is not up to date with the database: {}", self.status.lock()))
+    }
+
+    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds an outage.
+    pub async fn cut_off(&self) -> String {
+        loop {
+            self.lease_passed.notified().await;
+            if let Some(why) = self.outage() {
+                return why;
+            }
+        }
+    }
+
+    /// Call this often, on a thread that never waits for the database.
+    pub fn check_lease(&self) {
+        if !self.has_lease() {
+            self.lease_passed.notify_waiters();
+        }
+    }
+
+    pub(super) fn set_cold(&self, why: Option<String>) {
+        if why.is_none() && self.was_warm.set(()).is_ok() {
+            tracing::info!("the cache is warm");
+        }
+        *self.cold.lock() = why;
+    }
+
+    pub fn is_warm(&self) -> bool {
+        self.cold.lock().is_none()
+    }
+
+    pub(super) fn standing(&self) -> Standing {
+        match (self.view.borrow().is_open && self.has_lease(), self.is_warm()) {
+            (false, _) => Standing::Joining,
+            (true, false) => Standing::Cold,
+            (true, true) => Standing::Warm,
+        }
+    }
+
+    /// Records the outcome of an attempt to open a tunnel to the leader.
+    pub fn set_reached(&self, lead: Lead, failure: Option<String>) {
+        let mut unreached = self.unreached.lock();
+        let since = unreached.take().filter(|(then, ..)| *then == lead).map(|(_, since, _)| since);
+        *unreached = failure.map(|why| (lead, since.unwrap_or_else(|| self.timing.now().mono_ms), why));
+    }
+
+    /// Why requests cannot be forwarded, once that has lasted longer than they are held. A leader that has died is
+    /// replaced before then.
+    pub fn unreached(&self) -> Option<String> {
+        let (lead, since_mono_ms, why) = self.unreached.lock().clone()?;
+        (lead == self.lead() && self.timing.now().mono_ms - since_mono_ms >= HOLD_MS).then_some(why)
+    }
+
+    /// For a broker that does not lead yet.
+    pub fn set_gauges(&self, metrics: &Metrics) {
+        let is_warm = self.has_read_journal() && self.is_warm() && (self.has_lease() || !self.view().is_open);
+        metrics.set_following(is_warm && self.lead() != Lead::Recovering, self.unreached().is_some());
+        metrics.set_ready(self.readiness().ready);
+    }
+
+    /// For a broker that does not lead yet.
+    pub fn readiness(&self) -> Readiness {
+        let view = self.view();
+        if !view.is_open {
+            return Readiness { ready: false, reasons: vec![self.status.lock().clone()] };
+        }
+        let (outage, cold, unreached) = (self.outage(), self.cold.lock().clone(), self.unreached());
+        // A rolling upgrade replaces an older leader only after its followers are ready.
+        let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
+        let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;
+        let ready = outage.is_none() && has_warmed && (unreached.is_none() || has_old_leader);
+        Readiness { ready, reasons: outage.into_iter().chain(unreached).chain(cold).collect() }
+    }
+}

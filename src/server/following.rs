@@ -1,0 +1,116 @@
+//! The first part of a broker's life in cluster mode: it follows until it may lead.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
+
+use super::leader::run_until_stopped;
+use super::threads::thread;
+use super::{BackEnds, StartError};
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::metrics::Metrics;
+use crate::runtime::cluster::{Candidacy, Candidate, Contact, Membership, Warming, metered_journal, metered_objects};
+use crate::store::StoreError;
+use crate::store::cluster::members::advises_restore;
+use crate::store::cluster::{Follower, Limits, Mirror, Setup, Writer};
+
+const START_RETRY_MS: u64 = 1_000;
+/// Each holds a piece in memory.
+const DOWNLOAD_THREADS: usize = 3;
+
+/// Why a startup has ended without the lead.
+pub(super) enum NoLead {
+    /// A new process can do better, with an empty cache and from the newest checkpoint.
+    Restart(StoreError),
+    Stop(StartError),
+    /// The broker was asked to stop.
+    Left,
+}
+
+impl From<StartError> for NoLead {
+    fn from(error: StartError) -> Self {
+        Self::Stop(error)
+    }
+}
+
+impl From<StoreError> for NoLead {
+    fn from(error: StoreError) -> Self {
+        if matches!(error, StoreError::Broken(_)) { Self::Restart(error) } else { Self::Stop(error.into()) }
+    }
+}
+
+/// One process as a member of its cluster.
+#[derive(Clone)]
+pub(super) struct Member {
+    pub(super) config: Arc<Config>,
+    pub(super) clock: Clock,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) membership: Arc<Membership>,
+    pub(super) contact: Contact,
+    /// Ends the following.
+    pub(super) is_leaving: Arc<AtomicBool>,
+}
+
+impl Member {
+    /// Follows until this broker's claim is confirmed. This blocks, perhaps for as long as the process lives.
+    pub(super) fn follow(&self, back_ends: BackEnds) -> Result<Arc<Writer>, NoLead> {
+        let follower = self.join(back_ends)?;
+        let mirror = Arc::clone(follower.mirror());
+        let (Limits { cache_bytes, journal_bytes, .. }, position) = (mirror.limits(), follower.position().number);
+        let (cluster_id, node_id) = (mirror.cluster_id(), self.config.cluster.node_id);
+        tracing::info!(cluster_id, node_id, position, cache_bytes, journal_bytes, "joined the cluster");
+        let _warming = self.start_threads(&mirror)?;
+        self.stand(follower).inspect_err(|_| mirror.close_downloads())
+    }
+
+    fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
+        let Self { config, clock, metrics, membership, .. } = self;
+        let (connect, objects) = (metered_journal(connect, metrics, clock), metered_objects(objects, metrics, clock));
+        let setup = BackEnds { connect, objects }.setup(config, &config.data_dir, clock).map_err(StartError)?;
+        let (timing, contact) = (Arc::clone(membership.timing()), Some(self.contact.clone()));
+        let setup = Setup { timing, contact, has_download_threads: true, ..setup };
+        while !self.is_leaving.load(Ordering::Relaxed) {
+            match Follower::start(&setup) {
+                Err(StoreError::Busy(why)) => {
+                    metrics.set_halted(advises_restore(&why));
+                    membership.set_status(&why);
+                }
+                started => return Ok(started?),
+            }
+            setup.timing.pause(START_RETRY_MS);
+        }
+        Err(NoLead::Left)
+    }
+
+    /// The downloads go on when the broker leads. Dropping the result ends the warming.
+    fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<Sender<()>, StartError> {
+        for _ in 0..DOWNLOAD_THREADS {
+            let mirror = Arc::clone(mirror);
+            thread("downloads", move || mirror.run_downloads())?;
+        }
+        let (mut warming, (stop, stopped)) =
+            (Warming::new(Arc::clone(mirror), Arc::clone(&self.membership)), channel());
+        thread("warming", move || run_until_stopped(&mut || Ok(warming.step()), &stopped).unwrap_or_default())?;
+        Ok(stop)
+    }
+
+    fn stand(&self, follower: Follower) -> Result<Arc<Writer>, NoLead> {
+        let (Self { config, metrics, membership, .. }, timing) = (self, self.membership.timing());
+        let mut candidate =
+            Candidate::new(follower, Arc::clone(membership), config.cluster.lease_ms, Arc::clone(metrics));
+        while !self.is_leaving.load(Ordering::Relaxed) {
+            let pause_ms;
+            (candidate, pause_ms) = match candidate.step(timing.now())? {
+                Candidacy::Follows(candidate, pause_ms) => (candidate, pause_ms),
+                Candidacy::Leads(writer) => return Ok(writer),
+            };
+            membership.set_status(candidate.status());
+            timing.pause(pause_ms);
+        }
+        if let Err(why) = candidate.withdraw() {
+            tracing::debug!(%why, "this broker's row is left to expire");
+        }
+        Err(NoLead::Left)
+    }
+}

@@ -1,0 +1,173 @@
+//! The second part of a broker's life in cluster mode: it keeps the lead with a few threads.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use super::StartError;
+use super::following::Member;
+use super::threads::{on_thread, thread};
+use crate::config::{Cluster, Config};
+use crate::metrics::Metrics;
+use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, Upkeep};
+use crate::runtime::router::Router;
+use crate::store::StoreError;
+use crate::store::cluster::Writer;
+
+const HEARTBEAT_MS: u64 = 200;
+const TIDY_MS: u64 = 100;
+const DAMAGE_MS: u64 = 250;
+const STALL_CHECK_MS: u64 = 1_000;
+/// A leader whose coordinator has had no turn during this many checks gives up the lead.
+const STALLED_CHECKS: u32 = 30;
+
+/// A leader's threads. Dropping this ends the lead without another append, as a crash would.
+pub(super) struct Leader {
+    pub(super) leadership: Arc<Leadership>,
+    /// How long the process had run when it took the lead. That time is no part of its startup.
+    pub(super) waited: Duration,
+    /// Where the threads report a failure, once the broker runs. Before that, startup meets it in its next `confirm`.
+    router: Arc<OnceLock<Weak<Router>>>,
+    metrics: Arc<Metrics>,
+    /// Dropping a sender stops its thread.
+    stops: Vec<Sender<()>>,
+}
+
+impl Leader {
+    /// Starts the threads. The heartbeat runs from here on, so a long recovery does not cost the lead.
+    pub(super) fn start(writer: Arc<Writer>, member: &Member) -> Result<Self, StartError> {
+        let Member { config, clock, metrics, membership, .. } = member;
+        tracing::info!(position = writer.position(), "this broker has taken the lead");
+        membership.set_status("recovering as the new leader");
+        let leadership = Arc::new(Leadership::new(writer, Arc::clone(membership), &config.cluster));
+        let mut leader = Self {
+            leadership,
+            waited: clock.exact(),
+            router: Arc::default(),
+            metrics: Arc::clone(metrics),
+            stops: Vec::new(),
+        };
+        let mut seen = leader.writer().position();
+        leader.repeat("heartbeat", move |leadership| {
+            seen = leadership.heartbeat(seen)?;
+            Ok(HEARTBEAT_MS)
+        })?;
+        leader.repeat("cache", |leadership| {
+            leadership.check_lease();
+            leadership.writer.mirror().tidy().map(|()| TIDY_MS)
+        })?;
+        let metrics = Arc::clone(metrics);
+        leader.repeat("members", move |leadership| {
+            leadership.announce(&metrics).map(|()| leadership.await_announcement())
+        })?;
+        Ok(leader)
+    }
+
+    pub(super) fn writer(&self) -> &Arc<Writer> {
+        &self.leadership.writer
+    }
+
+    /// Confirms what recovery has sent, and starts the checkpoints. A new cluster takes its first one now, which shows
+    /// that the bucket can be written.
+    pub(super) fn finish_recovery(&mut self, config: &Config) -> Result<(), StartError> {
+        let mirror = Arc::clone(self.writer().mirror());
+        self.writer().confirm()?;
+        self.leadership.announce(&self.metrics)?;
+        let Cluster { checkpoint_interval_ms: interval_ms, history_ms, .. } = config.cluster;
+        let schedule = Schedule { interval_ms, history_ms, journal_bytes: mirror.limits().journal_bytes };
+        let mut checkpointer =
+            Checkpointer::new(Arc::clone(&self.leadership), schedule, Arc::clone(&self.metrics), mirror.now());
+        while mirror.counts().last_checkpoint.is_none() {
+            std::thread::sleep(Duration::from_millis(checkpointer.step(mirror.now())?));
+            self.leadership
+                .problem(Upkeep::Checkpoint)
+                .iter()
+                .for_each(|why| self.leadership.membership.set_status(why));
+        }
+        self.repeat("checkpoints", move |_| checkpointer.step(mirror.now()))
+    }
+
+    /// Reports failures to the running broker from now on, and watches its logs and its coordinator.
+    pub(super) fn serve(&mut self, router: &Arc<Router>) -> Result<(), StartError> {
+        self.router.get_or_init(|| Arc::downgrade(router));
+        // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
+        let (watched, mut verified) = (Arc::downgrade(router), 0);
+        self.repeat("damage", move |leadership| {
+            let damaged = watched.upgrade().map_or(0, |router| router.partitions.damaged());
+            match (damaged > verified).then(|| leadership.writer.mirror().verify_cache()) {
+                None | Some(Ok(())) => verified = damaged,
+                Some(Err(StoreError::Busy(_))) => {}
+                Some(Err(error)) => return Err(error),
+            }
+            Ok(DAMAGE_MS)
+        })?;
+        let (metrics, mut turns, mut stalled) = (Arc::clone(&self.metrics), 0, 0);
+        self.repeat("stalls", move |_| {
+            stalled = if std::mem::replace(&mut turns, metrics.coordinator_turns()) == turns { stalled + 1 } else { 0 };
+            if stalled >= STALLED_CHECKS {
+                return Err(StoreError::Broken(
+                    "the coordinator has stalled, so another broker should lead".to_owned(),
+                ));
+            }
+            Ok(STALL_CHECK_MS)
+        })
+    }
+
+    /// Runs `step` on a thread of its own, with the pause that it returns, until it fails or the lead ends.
+    fn repeat(
+        &mut self,
+        name: &str,
+        mut step: impl FnMut(&Leadership) -> Result<u64, StoreError> + Send + 'static,
+    ) -> Result<(), StartError> {
+        let (leadership, router, (stop, stopped)) = (Arc::clone(&self.leadership), Arc::clone(&self.router), channel());
+        self.stops.push(stop);
+        let run = move || {
+            let Err(error) = run_until_stopped(&mut || step(&leadership), &stopped) else { return };
+            leadership.writer.end(&if let StoreError::Broken(why) = &error { why.clone() } else { error.to_string() });
+            router.get().and_then(Weak::upgrade).into_iter().for_each(|router| router.broken(&error));
+        };
+        thread(name, run).map(drop)
+    }
+
+    /// Returns when the database has been away for a lease.
+    pub(super) async fn cut_off(&self) {
+        while !self.leadership.is_cut_off() {
+            tokio::time::sleep(Duration::from_millis(TIDY_MS)).await;
+        }
+    }
+
+    pub(super) fn has_followers(&self) -> bool {
+        self.leadership.membership.view().followers().next().is_some()
+    }
+
+    /// Lets a follower take over at once. If the database is away, this gives up after a lease.
+    pub(super) async fn resign(mut self) {
+        self.stops.clear();
+        let writer = Arc::clone(self.writer());
+        // A row that is not withdrawn expires.
+        let resign = move || writer.resign().inspect(|()| drop(writer.withdraw()));
+        let has_resigned = tokio::select! {
+            resigned = on_thread("resign", resign) => matches!(resigned, Ok(Ok(()))),
+            () = self.cut_off() => false,
+        };
+        match has_resigned {
+            true => tracing::info!("this broker has resigned"),
+            false => tracing::warn!("this broker could not resign: a follower takes over after the lease"),
+        }
+    }
+}
+
+pub(super) fn run_until_stopped(
+    step: &mut dyn FnMut() -> Result<u64, StoreError>,
+    stopped: &Receiver<()>,
+) -> Result<(), StoreError> {
+    while stopped.recv_timeout(Duration::from_millis(step()?)) == Err(RecvTimeoutError::Timeout) {}
+    Ok(())
+}
+
+impl Drop for Leader {
+    fn drop(&mut self) {
+        self.writer().end("this broker has stopped");
+        self.writer().mirror().close_downloads();
+    }
+}

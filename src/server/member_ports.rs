@@ -1,0 +1,179 @@
+//! The ports of a cluster's broker. The admin port opens at once. Those for clients open as soon as the broker can pass
+//! them on to a leader, and stay open, with their connections, when it becomes the leader itself.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+
+use super::StartError;
+use super::following::Member;
+use super::http_ports::HttpTls;
+use super::listener_security::Keys;
+use super::observer::ConnectionObserver;
+use super::serving::{Serving, Shared};
+use super::sockets::{self, BoundSockets, ClientSockets};
+use super::wrong_listener::WrongListener;
+use crate::api::service::Service;
+use crate::auth::tls::MemberKey;
+use crate::clock::Clock;
+use crate::config::{Config, HostPort, ListenerName};
+use crate::engine::access::Access;
+use crate::http::admin::{self, Gate, Ops, State};
+use crate::http::console::Console;
+use crate::http::member::MemberPorts;
+use crate::net::tunnel::{Dialer, TunnelPort};
+use crate::net::{Following, NetLimits, Network};
+use crate::runtime::broker::Broker;
+use crate::runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
+
+const TICK: Duration = Duration::from_millis(100);
+const TICKS_PER_SWEEP: u8 = 10;
+
+pub(super) struct ClusterPorts {
+    pub(super) member: Member,
+    serving: Serving,
+    /// Until they are opened.
+    closed: Option<(ClientSockets, Keys)>,
+    tunnels: TcpListener,
+    http_tls: HttpTls,
+    dialer: Arc<Dialer>,
+    following: Following,
+    network: Arc<Network>,
+    http: Arc<MemberPorts>,
+    broker: Arc<OnceLock<Arc<Broker>>>,
+}
+
+fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_port: u16, key: &MemberKey) -> Contact {
+    let address = |HostPort { host, port }| Address { host, port };
+    let listeners = sockets::advertised(config, listening).into_iter();
+    Contact {
+        rack: config.cluster.rack.clone(),
+        listeners: listeners.map(|(name, at)| (name.as_str().to_owned(), address(at))).collect(),
+        tunnel: address(config.cluster.advertised.at(tunnel_port)),
+        certificate: key.fingerprint,
+        lease_ms: config.cluster.lease_ms,
+    }
+}
+
+/// Closes connections when the lease has passed, and tunnels when they are idle, until the broker leads.
+async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Receiver<bool>) {
+    let ticking = async {
+        while dialer.membership.lead() != Lead::Own {
+            for _ in 0..TICKS_PER_SWEEP {
+                tokio::time::sleep(TICK).await;
+                dialer.membership.check_lease();
+            }
+            following.sweep();
+        }
+    };
+    tokio::select! {
+        _ = async { tokio::join!(ticking, dialer.probe()) } => {}
+        _ = stopping.wait_for(|stop| *stop) => {}
+    }
+}
+
+impl ClusterPorts {
+    pub(super) fn new(
+        (config, clock): (&Arc<Config>, &Clock),
+        shared: &Shared,
+        sockets: BoundSockets,
+        (keys, http_tls): (Keys, HttpTls),
+        is_leaving: Arc<std::sync::atomic::AtomicBool>,
+    ) -> Result<Self, StartError> {
+        let (Shared { metrics, connected }, (sockets, admin_port)) = (shared, sockets.listen_on_admin()?);
+        let (mut serving, tunnels) =
+            (Serving::new(sockets.addresses()?, &admin_port)?, sockets::listen_for_tunnels(config)?);
+        let key =
+            MemberKey::generate().map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
+        let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
+        let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
+        let membership = Arc::new(Membership::new(Arc::new(RealTiming::new(clock.clone()))));
+        let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
+        let following = Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer));
+        let observer = ConnectionObserver {
+            metrics: Arc::clone(metrics),
+            connected: Arc::clone(connected),
+            wrong_listener: WrongListener::new(config, &sockets::ports(&serving.listening)),
+            membership: Some(Arc::clone(&membership)),
+        };
+        let network = Network::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
+        let (why, member, rules) =
+            (Arc::clone(&membership.status), Some(Arc::clone(&membership)), Arc::clone(&membership));
+        let gate = Gate::with_users(config, http_tls.admin.clone(), move || Some(Arc::clone(&rules.rules()?.access)));
+        let port = admin::Port { state: State::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
+        let http = MemberPorts::new(Arc::clone(config), Arc::clone(&dialer), port);
+        http_tls.report_to(metrics);
+        serving.spawn(|stopping| Arc::clone(&http).serve_admin(admin_port, stopping));
+        serving.spawn(|stopping| keep(following.clone(), Arc::clone(&dialer), stopping));
+        let (config, clock, metrics) = (Arc::clone(config), clock.clone(), Arc::clone(metrics));
+        let (member, closed) =
+            (Member { config, clock, metrics, membership, contact, is_leaving }, Some((sockets, keys)));
+        Ok(Self {
+            member,
+            serving,
+            closed,
+            tunnels,
+            http_tls,
+            dialer,
+            following,
+            network,
+            http,
+            broker: Arc::default(),
+        })
+    }
+
+    /// Serves clients as a follower from when that is possible, until `lead` ends.
+    pub(super) async fn follow_until<T>(&mut self, lead: impl Future<Output = T>) -> Result<T, StartError> {
+        let mut lead = std::pin::pin!(lead);
+        tokio::select! {
+            biased;
+            ended = &mut lead => return Ok(ended),
+            _ = self.member.membership.view_when(|view| view.is_open) => {}
+        }
+        self.open()?;
+        self.serving.log(&self.member.config);
+        tracing::info!(target: "oncelog::server", admin = %self.serving.admin, "serving clients as a follower");
+        Ok(lead.await)
+    }
+
+    fn open(&mut self) -> Result<(), StartError> {
+        let Some((sockets, keys)) = self.closed.take() else { return Ok(()) };
+        let (Member { config, metrics, membership, .. }, ports) = (&self.member, sockets.listen()?);
+        let (membership, broker) = (Arc::clone(membership), Arc::clone(&self.broker));
+        let as_follower = move || membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default();
+        let access = move || -> Arc<Access> { broker.get().map_or_else(&as_follower, |broker| broker.access()) };
+        self.serving.serve_listeners(ports.listeners, keys.into_security(config, metrics, access), &self.network);
+        if let Some((listener, at)) = ports.console {
+            let (http, tls) = (Arc::clone(&self.http), self.http_tls.console.clone());
+            self.serving.spawn(|stopping| http.serve_console(listener, tls, stopping));
+            self.serving.console = Some(at);
+        }
+        Ok(())
+    }
+
+    /// Passes all requests to the broker from now on, also those that are held and those of the followers.
+    pub(super) fn lead(
+        mut self,
+        ops: &Arc<Ops>,
+        handlers: Arc<dyn Service>,
+        leadership: Arc<Leadership>,
+    ) -> Result<Serving, StartError> {
+        self.broker.get_or_init(|| Arc::clone(&ops.broker));
+        self.following.lead_with(handlers);
+        let gate = Gate::new(&ops.config, self.http_tls.admin.clone(), Some(Arc::clone(&ops.broker)));
+        let console = ops.history.is_some().then(|| Console::new(Arc::clone(ops), Arc::clone(&self.network)));
+        self.open()?;
+        self.http.lead_with(admin::Port { state: State::Running(Arc::clone(ops)), gate }, console);
+        self.member.membership.set_lead(Lead::Own);
+        self.member.metrics.set_following(false, false);
+        let Self { member, mut serving, tunnels, dialer, network: net, http, .. } = self;
+        serving.spawn(|stopping| {
+            let http = http.tunnels(stopping.clone());
+            TunnelPort { dialer, leadership, net, metrics: member.metrics, http }.serve(tunnels, stopping)
+        });
+        Ok(serving)
+    }
+}

@@ -1,0 +1,98 @@
+//! The tasks that serve a broker's ports.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::StartError;
+use super::http_ports::{self, HttpTls};
+use super::listener_security::Keys;
+use super::observer::ConnectionObserver;
+use super::sockets::{self, OpenPorts};
+use super::wrong_listener::WrongListener;
+use crate::api::service::Service;
+use crate::config::{Config, ListenerName};
+use crate::http::admin::Ops;
+use crate::metrics::Metrics;
+use crate::net::{NetLimits, Network, Security};
+use crate::runtime::fencing::ConnectedClients;
+
+/// What the ports and the broker both record into. A follower has it before there is a broker.
+#[derive(Clone)]
+pub(super) struct Shared {
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) connected: Arc<ConnectedClients>,
+}
+
+/// Dropping it ends the tasks.
+pub(super) struct Serving {
+    pub(super) listening: Vec<(ListenerName, SocketAddr)>,
+    pub(super) admin: SocketAddr,
+    pub(super) console: Option<SocketAddr>,
+    pub(super) stop: watch::Sender<bool>,
+    pub(super) tasks: JoinSet<()>,
+}
+
+impl Serving {
+    pub(super) fn new(listening: Vec<(ListenerName, SocketAddr)>, admin: &TcpListener) -> Result<Self, StartError> {
+        let admin = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
+        Ok(Self { listening, admin, console: None, stop: watch::Sender::new(false), tasks: JoinSet::new() })
+    }
+
+    /// Serves all ports of a single node.
+    pub(super) fn single_node(
+        OpenPorts { clients, admin }: OpenPorts,
+        listening: Vec<(ListenerName, SocketAddr)>,
+        (keys, http_tls): (Keys, HttpTls),
+        (ops, handlers): (&Arc<Ops>, Arc<dyn Service>),
+        Shared { metrics, connected }: Shared,
+    ) -> Result<Self, StartError> {
+        let (mut serving, config, broker) = (Self::new(listening, &admin)?, &ops.config, Arc::clone(&ops.broker));
+        let security = keys.into_security(config, &metrics, move || broker.access());
+        let wrong_listener = WrongListener::new(config, &ops.bound);
+        let observer = ConnectionObserver { metrics, connected, wrong_listener, membership: None };
+        let network = Network::new(handlers, Arc::new(observer), NetLimits::new(config));
+        serving.serve_listeners(clients.listeners, security, &network);
+        let console;
+        (console, serving.console) = clients.console.unzip();
+        http_tls.serve(admin, console, Arc::clone(ops), network, &mut serving.tasks, serving.stop.subscribe());
+        Ok(serving)
+    }
+
+    /// Starts a task, which must end soon after its argument becomes true.
+    pub(super) fn spawn<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        task: impl FnOnce(watch::Receiver<bool>) -> F,
+    ) {
+        self.tasks.spawn(task(self.stop.subscribe()));
+    }
+
+    pub(super) fn serve_listeners(
+        &mut self,
+        listeners: Vec<(ListenerName, TcpListener)>,
+        security: Vec<Security>,
+        network: &Arc<Network>,
+    ) {
+        for ((name, listener), security) in listeners.into_iter().zip(security) {
+            self.spawn(|stopping| crate::net::serve(listener, name, security, Arc::clone(network), stopping));
+        }
+    }
+
+    pub(super) fn log(&self, config: &Config) {
+        log_ports(config, &self.listening, self.console);
+    }
+}
+
+/// Says where clients connect.
+pub(super) fn log_ports(config: &Config, listening: &[(ListenerName, SocketAddr)], console: Option<SocketAddr>) {
+    // This target is exempt from `log.max_lines_per_second`.
+    for line in config.listener_summary(&sockets::ports(listening)) {
+        tracing::info!(target: "oncelog::server", "{line}");
+    }
+    if let Some(at) = console {
+        http_ports::announce(at, &config.console);
+    }
+}
