@@ -112,6 +112,13 @@ def matches(selector, labels):
     return all(labels.get(key) == value for key, value in selector.items())
 
 
+def selected(service: dict[str, Any], workload: dict[str, Any]) -> list[str]:
+    """The names of the Pods that a Service leads to."""
+    labels = workload["spec"]["template"]["metadata"]["labels"]
+    pods = [f"{workload['metadata']['name']}-{ordinal}" for ordinal in range(max(workload["spec"]["replicas"], 1))]
+    return [pod for pod in pods if matches(service["spec"]["selector"], labels | {"statefulset.kubernetes.io/pod-name": pod})]
+
+
 def restricted(where, pod):
     """Checks the Pod and its first container against the "restricted" Pod Security Standard."""
     context, container = pod["securityContext"], pod["containers"][0]["securityContext"]
@@ -159,7 +166,7 @@ def together(where, objects):
     template = workload["spec"]["template"]
     labels, pod = template["metadata"]["labels"], template["spec"]
     restricted(where, pod)
-    ports = {port["name"] for port in pod["containers"][0]["ports"]}
+    ports = {port[key] for port in pod["containers"][0]["ports"] for key in ("name", "containerPort")}
     for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
         if pod["containers"][0][probe]["httpGet"]["port"] not in ports:
             wrong(f"{where}: {probe} asks a port that is not there")
@@ -168,7 +175,7 @@ def together(where, objects):
     services = [d for d in documents if d["kind"] == "Service"]
     for service in services:
         lost = [p for p in service["spec"]["ports"] if p["targetPort"] not in ports]
-        if lost or not matches(service["spec"]["selector"], labels):
+        if lost or not selected(service, workload):
             wrong(f"{where}: Service {service['metadata']['name']} does not lead to the broker")
         for test in (d for d in documents if d["kind"] == "Pod"):
             if matches(service["spec"]["selector"], test["metadata"]["labels"]):
@@ -181,7 +188,8 @@ def together(where, objects):
     for monitor in (d for d in documents if d["kind"] == "ServiceMonitor"):
         chosen = [s for s in services if matches(monitor["spec"]["selector"]["matchLabels"], s["metadata"]["labels"])]
         named = {port["name"] for service in chosen for port in service["spec"]["ports"]}
-        if len(chosen) != 1 or monitor["spec"]["endpoints"][0]["port"] not in named:
+        reaches_all = len(chosen) == 1 and len(selected(chosen[0], workload)) >= workload["spec"]["replicas"]
+        if not reaches_all or monitor["spec"]["endpoints"][0]["port"] not in named:
             wrong(f"{where}: the ServiceMonitor chooses {[s['metadata']['name'] for s in chosen]}")
     for monitor in (d for d in documents if d["kind"] == "PodMonitor"):
         if not matches(monitor["spec"]["selector"]["matchLabels"], labels):
@@ -269,9 +277,22 @@ def clustered(**more: object) -> dict[str, object]:
     return {"cluster": {"enabled": True, "database": {"existingSecret": "db"}, "bucket": KEYS} | more}
 
 
+def three(**more: object) -> dict[str, object]:
+    return clustered(**more) | {"replicas": 3}
+
+
+def outside(service: dict[str, object] | None = None, **per_pod: object) -> dict[str, object]:
+    return {"listeners": {"external": {"enabled": True, "service": service or {}, "perPod": per_pod}}}
+
+
+ON_NODES = {"type": "NodePort", "nodePort": 30094}
+OWN_FOLDER = {
+    "extraVolumes": [{"name": "own", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "own", "mountPath": "/own"}],
+}
 REFUSED = [
     ({"replicaCount": 3}, "replicaCount"),
-    ({"replicas": 2}, "replicas"),
+    ({"replicas": 2}, "replicas above 1 needs cluster.enabled"),
     ({"persistance": {"size": "1Gi"}}, "persistance"),
     ({"config": {"durabilty": "strict"}}, "durabilty"),
     ({"config": {"durability": "lax"}}, "durability"),
@@ -316,7 +337,22 @@ REFUSED = [
     (clustered() | {"config": {"durability": "relaxed"}}, "relaxed is not available"),
     (clustered() | {"persistence": {"existingClaim": "old"}}, "remove persistence.existingClaim"),
     (clustered() | {"networkPolicy": {"enabled": True}}, "cluster.egress"),
-    (clustered() | {"replicas": 2}, "replicas"),
+    (three() | {"config": {"cluster": {"node_id": "2"}}}, "node_id"),
+    (three() | {"listeners": {"internal": {"advertised": "kafka.example.com"}}}, "all brokers the same address"),
+    (three() | {"listeners": {"internal": {"advertised": "{node_ip}:9092"}}}, "all brokers the same address"),
+    (three() | {"listeners": {"external": {"enabled": True, "advertised": "a.example"}}}, "perPod.advertised"),
+    (three() | NODE_PORT, "perPod.nodePort"),
+    (three() | outside(advertised="kafka.example.com:9094"), "all brokers the same address"),
+    (three() | outside(advertised="kafka.example.com:9094{ordinal}"), "above 65535"),
+    (three() | outside(ON_NODES, advertised="kafka-{ordinal}.example.com"), "would pick node ports"),
+    (three() | outside(ON_NODES, nodePort="30100"), "nodePort"),
+    (three() | outside(ON_NODES | {"nodePort": 30092}, nodePort="3009{ordinal}"), "gives Pod 2 the port 30092"),
+    (three() | outside({"type": "ClusterIP"}, advertised="{pod_name}", nodePort="3010{ordinal}"), "needs service.type"),
+    (three() | outside(ON_NODES, nodePort="3010{ordinal}") | {"security": {"tls": ISSUER}}, "extraHosts"),
+    (three() | {"console": {"port": 9646}}, "console.port has port 9646 already: set cluster.port"),
+    (three(port=9094), "listeners.external.port has port 9094 already"),
+    (three() | {"extraContainers": [{"name": "beside", "ports": [{"containerPort": 9646}]}]}, "the container beside"),
+    (three(bucket={"url": "file:///own/orders"}) | OWN_FOLDER, "a bucket of its own"),
 ]
 
 
@@ -460,6 +496,94 @@ def cluster_case(chart: helm.Chart, given: dict[str, object], cache: int, volume
     return objects, notes
 
 
+GUARDED = {"networkPolicy": {"enabled": True, "egress": [{"ports": [{"port": 5432}]}]}}
+CERTIFIED = {"security": {"tls": ISSUER}}
+INSIDE = "orders-oncelog-{}.shop.svc.cluster.local:9092"
+BY_POD_NAME = {"advertised": "{pod_name}.orders-oncelog-headless.shop.svc.cluster.local:9092"}
+# Values, and the internal and the external address of a Pod, with {} for its ordinal.
+REPLICAS = [
+    (three(), INSIDE, None),
+    (three(port=7000) | CERTIFIED | {"console": {"port": 9646}, "replicas": 12}, INSIDE, None),
+    (three() | CERTIFIED | {"listeners": {"internal": {"advertise": "service"}}}, INSIDE, None),
+    (three() | CERTIFIED | {"listeners": {"internal": BY_POD_NAME}}, BY_POD_NAME["advertised"].replace("{pod_name}", "orders-oncelog-{}"), None),
+    (three() | CERTIFIED | outside(advertised="k{ordinal}.example.com:9094"), INSIDE, "k{}.example.com:9094"),
+    (three() | CERTIFIED | outside({"type": "ClusterIP"}, advertised="k.example.com:1909{ordinal}"), INSIDE, "k.example.com:1909{}"),
+    (three() | outside(ON_NODES, nodePort="3010{ordinal}"), INSIDE, "{{node_ip}}:3010{}"),
+    (three(bucket={"url": "file:///shared/orders"}) | SHARED, INSIDE, None),
+]
+
+
+def pod_addresses(where: object, objects: dict[str, Any], listener: str, wanted: str) -> None:
+    """Each Pod advertises its own address, which the certificate names, and has a Service that leads only to it."""
+    workload, services = objects["statefulset.yaml"][0], {s["metadata"]["name"]: s for s in objects["services.yaml"]}
+    template = together(where, objects)[f"ONCELOG_LISTENERS__{listener}__ADVERTISED"]
+    for ordinal in range(workload["spec"]["replicas"]):
+        pod, address = f"orders-oncelog-{ordinal}", wanted.format(ordinal)
+        if template.replace("{pod_name}", pod).replace("{ordinal}", str(ordinal)) != address:
+            wrong(f"{where}: {template} does not make {pod} advertise {address}")
+        service = services[pod if listener == "INTERNAL" else f"orders-oncelog-external-{ordinal}"]
+        if selected(service, workload) != [pod] or not service["spec"].get("publishNotReadyAddresses"):
+            wrong(f"{where}: {service['metadata']['name']} must lead to {pod} alone, ready or not")
+        host, port = address.split(":")
+        if service["spec"].get("type") == "NodePort" and service["spec"]["ports"][0]["nodePort"] != int(port):
+            wrong(f"{where}: {pod} does not advertise its node port")
+        if any(host not in certificate["spec"]["dnsNames"] for certificate in objects["certificate.yaml"]):
+            wrong(f"{where}: the certificate lacks {host}")
+
+
+def replicas_case(chart: helm.Chart, given: dict[str, Any], internal: str, external: str | None) -> object:
+    objects, notes = render(chart, given | GUARDED)
+    env, workload = together(given, objects), objects["statefulset.yaml"][0]["spec"]
+    taken(given, env, os.environ["BROKER_BIN"])
+    pod_addresses(given, objects, "INTERNAL", internal)
+    if external:
+        pod_addresses(given, objects, "EXTERNAL", external)
+    if any(address.format(2) not in notes for address in (internal, external) if address):
+        wrong(f"the notes of {given} do not list each Pod's address")
+    port = given["cluster"].get("port", 9646)
+    tunnel = [env[f"ONCELOG_CLUSTER__{name}"] for name in ("NODE_ID", "BIND", "ADVERTISED")]
+    if tunnel != ["ordinal", f"0.0.0.0:{port}", f"{{pod_ip}}:{port}"]:
+        wrong(f"{given}: the node id and the tunnel are {tunnel}")
+    policy = objects["networkpolicy.yaml"][0]["spec"]
+    for direction, peers in (("ingress", "from"), ("egress", "to")):
+        allowed = [rule.get(peers) for rule in policy[direction] if any(it["port"] == port for it in rule["ports"])]
+        if allowed != [[{"podSelector": workload["selector"]}]]:
+            wrong(f"{given}: the {direction} of the tunnel must be open to the brokers alone, not to {allowed}")
+    if objects["poddisruptionbudget.yaml"][0]["spec"]["maxUnavailable"] != 1 or workload["podManagementPolicy"] != "Parallel":
+        wrong(f"{given}: the Pods must start together, and be evicted one by one")
+    for replicas in (0, 1):
+        fewer = render(chart, given | {"replicas": replicas})[0]
+        together(given, fewer)
+        for field in IMMUTABLE:
+            if fewer["statefulset.yaml"][0]["spec"].get(field) != workload.get(field):
+                wrong(f"{given}: scaling from {replicas} changes {field}, which is immutable")
+    if render(chart, given | {"replicas": 5})[0]["statefulset.yaml"][0]["spec"]["template"] != workload["template"]:
+        wrong(f"{given}: adding a broker would restart the others")
+    return objects, notes
+
+
+def overrides(chart: helm.Chart) -> None:
+    """The user's placement replaces the chart's, and a Pod's Service is as closed as the bootstrap Service."""
+    spread = [{"maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule"}]
+    nodes = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": []}}
+    apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}}
+    own, mixed = (
+        render(chart, three() | given)[0]["statefulset.yaml"][0]["spec"]["template"]["spec"]
+        for given in ({"affinity": apart, "topologySpreadConstraints": spread}, {"affinity": nodes})
+    )
+    if (own["affinity"], own["topologySpreadConstraints"]) != (apart, spread):
+        wrong("the chart changes the user's anti-affinity or spread")
+    if set(mixed["affinity"]) != {"nodeAffinity", "podAntiAffinity"} or not mixed["topologySpreadConstraints"]:
+        wrong("a node affinity must not end the spread")
+    annotations = {"private": "true", "ip": "10.0.0.1", "external-dns.alpha.kubernetes.io/hostname": "k.example.com"}
+    service = {"annotations": annotations, "loadBalancerSourceRanges": ["10.0.0.0/8"]}
+    given = outside(service, advertised="k{ordinal}.example.com", annotations={"ip": "", "name": "k{ordinal}"})
+    last = render(chart, three() | given)[0]["services.yaml"][-1]
+    if (last["metadata"]["annotations"], last["spec"]["loadBalancerSourceRanges"]) != ({"private": "true", "name": "k2"}, ["10.0.0.0/8"]):
+        wrong(f"a Pod's external Service inherits the wrong things: {last}")
+    shown("overrides for several replicas", 3)
+
+
 def reuse_values(chart):
     """Console, security and cluster mode, also as `helm upgrade --reuse-values` renders them for a chart without them."""
     with tempfile.TemporaryDirectory() as temporary:
@@ -468,6 +592,7 @@ def reuse_values(chart):
         older = values(copy / "values.yaml")
         del older["console"], older["networkPolicy"]["console"], older["cluster"]
         del older["security"], older["test"]["user"], older["test"]["clientCertSecret"]
+        del older["listeners"]["external"]["perPod"]
         for listener in older["listeners"].values():
             del listener["protocol"], listener["clientAuth"]
         (copy / "values.yaml").write_text(yaml.safe_dump(older))
@@ -481,6 +606,10 @@ def reuse_values(chart):
             for case in CLUSTERS:
                 if cluster_case(chart, *case) != cluster_case(reused, *case):
                     wrong(f"{case[0]} gives something else with --reuse-values")
+            for case in REPLICAS:
+                if replicas_case(chart, *case) != replicas_case(reused, *case):
+                    wrong(f"{case[0]} gives something else with --reuse-values")
+    shown("sets of several replicas, also with reused values", len(REPLICAS))
     shown("clusters, also with reused values", len(CLUSTERS))
     shown("kinds of security, also with reused values", len(SECURED))
     shown("consoles, also with reused values", len(CONSOLES))
@@ -496,8 +625,10 @@ def main():
         refused(chart)
         upgrade(chart)
         reuse_values(chart)
+        overrides(chart)
         # Renders as a subchart, with the longest release name that Helm accepts.
-        for document in flat(render(chart, {"global": {"a": 1}, "enabled": True, "console": PUBLISHED}, name="a" * 53)[0]):
+        longest = {"global": {"a": 1}, "enabled": True, "console": PUBLISHED} | three() | outside(advertised="{pod_name}")
+        for document in flat(render(chart, longest, name="a" * 53)[0]):
             if len(document["metadata"]["name"]) > 61:
                 wrong(f"{document['metadata']['name']} is too long for a Service or the Pod of a StatefulSet")
     print(f"chart {'FAILED' if problems else 'passed'}: {sum(counts.values())} checked, {len(problems)} failed")

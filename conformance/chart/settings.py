@@ -9,7 +9,7 @@ OWN = ("data_dir", "listeners.", "admin.", "console.")
 # Settings that the `security` values manage.
 OWN += ("users", "acls", "acl.enabled", "acl.super_users", "tls.cert_file", "tls.key_file", "tls.client_", "tls.dev_")
 # Settings that the `cluster` values manage.
-OWN += ("cluster.database", "cluster.bucket", "cluster.cache_bytes")
+OWN += ("cluster.database", "cluster.bucket", "cluster.cache_bytes", "cluster.node_id", "cluster.bind", "cluster.advertised")
 
 
 def value_of(valid):

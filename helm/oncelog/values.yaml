@@ -22,7 +22,8 @@ fullnameOverride: ""
 # The cluster's DNS domain, used in the advertised address.
 clusterDomain: cluster.local
 
-# 1, or 0 to stop the broker. One broker serves all clients, also in cluster mode.
+# The number of brokers, or 0 to stop them. More than one needs cluster.enabled: one then leads, and the others take over
+# when it fails. Change it with Helm, which also gives each new Pod its Services and its place in the certificate.
 replicas: 1
 
 ## Broker configuration ----------------------------------------------------------------------------------------------
@@ -42,11 +43,12 @@ listeners:
   internal:
     # The container's port.
     port: 9092
-    # The address advertised to clients:
+    # The address that a single replica advertises. Each of several advertises a Service of its own, named like its Pod.
     #   pod:     the Pod's DNS name, which stays reachable while the broker is not ready.
     #   service: the client Service, which keeps its IP address across restarts but routes only to a ready broker.
     advertise: pod
-    # Overrides the advertised address, for example kafka.example.com or kafka.example.com:9092.
+    # Overrides the advertised address, for example kafka.example.com or kafka.example.com:9092. With several replicas
+    # it must contain {ordinal}, {pod_name} or {pod_ip}.
     advertised: ""
     # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. By default the listener uses TLS if a certificate is configured, and
     # SASL if users or config.sasl.oauth.jwks are.
@@ -60,7 +62,8 @@ listeners:
     # The container's port.
     port: 9094
     # The advertised address, as host or host:port. {node_ip}, {pod_name}, {pod_ip} and {ordinal} are substituted.
-    # Required, except with a NodePort Service, where it defaults to {node_ip} and nodePort.
+    # Required, except with a NodePort Service, where it defaults to {node_ip} and nodePort. With perPod it is only
+    # the bootstrap name for the certificate, and optional.
     advertised: ""
     # As for the internal listener.
     protocol: ""
@@ -78,6 +81,16 @@ listeners:
       loadBalancerSourceRanges: []
       # Cluster or Local; the cluster's default unless set.
       externalTrafficPolicy: ""
+    # Several replicas need an address each. Every Pod then gets a Service …-external-ORDINAL like the one above, which
+    # stays for bootstrapping. {ordinal} and {pod_name} are substituted in these values.
+    perPod:
+      # Such as kafka-{ordinal}.example.com:9094 or kafka.example.com:1909{ordinal}. Required, except with a NodePort
+      # Service, where it defaults to {node_ip} and nodePort.
+      advertised: ""
+      # Such as "3010{ordinal}". Required with a NodePort Service.
+      nodePort: ""
+      # Added to service.annotations, of which external-dns's host name is not inherited. "" removes an inherited one.
+      annotations: {}
 
 admin:
   # /metrics, /livez, /readyz and /v1/…
@@ -171,10 +184,12 @@ persistence:
   whenDeleted: Retain
   whenScaled: Retain
 
-# Cluster mode keeps the data in your PostgreSQL and your S3 bucket, and the Pod has no volume claim. The chart installs
+# Cluster mode keeps the data in your PostgreSQL and your S3 bucket, and Pods have no volume claims. The chart installs
 # neither. Their Secrets are read at startup. The lease, the history and the journal's size go in config.cluster.
 cluster:
   enabled: false
+  # With several replicas: the container's port on which followers forward requests to the leader.
+  port: 9646
   database:
     # The Secret and key that hold the URL, such as postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full.
     existingSecret: ""
@@ -234,11 +249,11 @@ probes:
 terminationGracePeriodSeconds: 60
 minReadySeconds: 0
 revisionHistoryLimit: 10
-# RollingUpdate replaces the Pod after a change. OnDelete waits until you delete it.
+# RollingUpdate replaces one Pod after another after a change. OnDelete waits until you delete them.
 updateStrategy:
   type: RollingUpdate
 
-# maxUnavailable: 1 lets the node be drained, at the cost of a short outage.
+# maxUnavailable: 1 lets nodes be drained one broker at a time. With a single replica, that costs a short outage.
 podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
@@ -269,7 +284,8 @@ serviceAccount:
 podLabels: {}
 podAnnotations: {}
 commonLabels: {}
-# Pod scheduling.
+# Pod scheduling. Several replicas prefer different nodes unless affinity has a podAntiAffinity, and different zones
+# unless you set topologySpreadConstraints.
 nodeSelector: {}
 tolerations: []
 affinity: {}
@@ -310,7 +326,7 @@ metrics:
     # Relabeling rules applied before and after the scrape.
     relabelings: []
     metricRelabelings: []
-  # Like serviceMonitor, but selects the Pod instead of the admin Service.
+  # Like serviceMonitor, but selects the Pods instead of the admin Service.
   podMonitor:
     enabled: false
     namespace: ""

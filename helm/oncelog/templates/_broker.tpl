@@ -14,7 +14,8 @@
 {{- end }}
 {{- end }}
 
-{{- define "oncelog.internalAdvertised" -}}
+{{/* What the only broker of a release advertises inside the cluster. */}}
+{{- define "oncelog.loneAdvertised" -}}
 {{- $l := .Values.listeners.internal -}}
 {{- if $l.advertised -}}
 {{ $l.advertised }}
@@ -25,9 +26,27 @@
 {{- end }}
 {{- end }}
 
+{{/*
+Each of several brokers advertises a Service of its own. A Pod's name would lead to its old IP address for as long as
+DNS caches it, and in a rolling upgrade the new leader is a Pod that has just been replaced.
+*/}}
+{{- define "oncelog.internalAdvertised" -}}
+{{- $given := .Values.listeners.internal.advertised -}}
+{{- if not (include "oncelog.several" .) -}}
+{{ include "oncelog.loneAdvertised" . }}
+{{- else if $given -}}
+{{ include "oncelog.mustDiffer" (dict "name" "listeners.internal.advertised" "address" $given) }}{{ $given }}
+{{- else -}}
+{{ include "oncelog.fqdn" (dict "name" "{pod_name}" "root" .) }}:{{ .Values.service.port }}
+{{- end }}
+{{- end }}
+
 {{- define "oncelog.externalAdvertised" -}}
 {{- $l := .Values.listeners.external -}}
-{{- if $l.advertised -}}
+{{- $perPod := include "oncelog.perPod" . | fromYaml -}}
+{{- if $perPod -}}
+{{ $perPod.advertised }}
+{{- else if $l.advertised -}}
 {{ $l.advertised }}
 {{- else if and (eq $l.service.type "NodePort") $l.service.nodePort -}}
 {node_ip}:{{ $l.service.nodePort | int }}
@@ -105,11 +124,12 @@ nodeSelector:
 tolerations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.affinity }}
+{{- $placement := include "oncelog.placement" . | fromYaml }}
+{{- with $placement.affinity }}
 affinity:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.topologySpreadConstraints }}
+{{- with $placement.spread }}
 topologySpreadConstraints:
   {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -138,6 +158,9 @@ containers:
       - {name: kafka-external, containerPort: {{ .Values.listeners.external.port }}}
       {{- end }}
       - {name: admin, containerPort: {{ .Values.admin.port }}}
+      {{- with $cluster.tunnelPort }}
+      - {name: tunnel, containerPort: {{ . }}}
+      {{- end }}
       {{- $console := include "oncelog.console" . | fromYaml }}
       {{- if $console.service.enabled }}
       - {name: console, containerPort: {{ $console.port }}}

@@ -11,6 +11,9 @@ The validated values of cluster mode as YAML, which is empty for a single node. 
   {{- if or $database.existingSecret $bucket.url $config }}
     {{- fail "cluster.database, cluster.bucket and config.cluster would have no effect: set cluster.enabled, or remove them" }}
   {{- end }}
+  {{- if include "oncelog.several" . }}
+    {{- fail "replicas above 1 needs cluster.enabled, because single nodes do not share their data: install a new release in cluster mode, or keep one replica" }}
+  {{- end }}
 {{- else -}}
 {{- $credentials := $bucket.credentials | default "keys" -}}
 {{- $isFolder := hasPrefix "file://" ($bucket.url | default "") -}}
@@ -23,11 +26,17 @@ The validated values of cluster mode as YAML, which is empty for a single node. 
   {{- fail "cluster.enabled needs cluster.bucket.url, such as s3://NAME/PREFIX" }}
 {{- end }}
 {{- if $isFolder }}
-  {{- $isMounted := false }}
+  {{- $mount := dict "mountPath" "" }}
   {{- range .Values.extraVolumeMounts }}
-    {{- $isMounted = or $isMounted (hasPrefix (printf "file://%s/" (trimSuffix "/" .mountPath)) (print $bucket.url "/")) }}
+    {{- $holdsFolder := hasPrefix (printf "file://%s/" (trimSuffix "/" .mountPath)) (print $bucket.url "/") }}
+    {{- if and $holdsFolder (gt (len .mountPath) (len $mount.mountPath)) }}{{ $mount = . }}{{ end }}
   {{- end }}
-  {{- if not $isMounted }}
+  {{- range .Values.extraVolumes }}
+    {{- if and (include "oncelog.several" $) (eq .name ($mount.name | default "")) (or (hasKey . "emptyDir") (hasKey . "ephemeral")) }}
+      {{- fail (printf "each Pod would have a bucket of its own in the volume %s: use a volume that all Pods share, or S3" .name) }}
+    {{- end }}
+  {{- end }}
+  {{- if not $mount.name }}
     {{- fail "the folder in cluster.bucket.url would be deleted with the Pod: mount a volume there with extraVolumes and extraVolumeMounts" }}
   {{- end }}
 {{- else if and (eq $credentials "keys") (not $bucket.existingSecret) }}
@@ -68,6 +77,13 @@ settings:
   bucket_region: {{ with $bucket.region }}{{ quote . }}{{ end }}
   bucket_credentials: {{ $credentials }}
   cache_bytes: {{ mul $cacheMi 1048576 | quote }}
+{{- if include "oncelog.several" . }}
+{{- $port := include "oncelog.tunnelPort" . }}
+  node_id: ordinal
+  bind: 0.0.0.0:{{ $port }}
+  advertised: "{pod_ip}:{{ $port }}"
+tunnelPort: {{ $port }}
+{{- end }}
 {{- /* `oncelog cluster restore` fills a second cache in the same volume, and each has copies of meta.db besides. */}}
 volumeSize: {{ add (mul 2 $cacheMi) 1024 }}Mi
 secrets:

@@ -8,10 +8,12 @@
 {{- $advertised := list }}
 {{- if $security.listeners.internal.tls }}
   {{- $services = append $services $name }}
-  {{- $advertised = append $advertised (include "oncelog.internalAdvertised" .) }}
+  {{- /* When replicas rise from one, the first Pod loads the new certificate while it still has its old address. */}}
+  {{- $advertised = concat $advertised (list (include "oncelog.internalAdvertised" .) (include "oncelog.loneAdvertised" .)) }}
 {{- end }}
 {{- if and .Values.listeners.external.enabled $security.listeners.external.tls }}
   {{- $advertised = append $advertised (include "oncelog.externalAdvertised" .) }}
+  {{- with .Values.listeners.external.advertised }}{{ $advertised = append $advertised . }}{{ end }}
   {{- if .Values.test.external }}{{ $services = append $services (print $name "-external") }}{{ end }}
 {{- end }}
 {{- if eq $security.adminScheme "https" }}
@@ -25,12 +27,15 @@
   {{- $short := printf "%s.%s" . $.Release.Namespace }}
   {{- $hosts = concat $hosts (list . $short (print $short ".svc") (include "oncelog.fqdn" (dict "name" . "root" $))) }}
 {{- end }}
-{{- range $advertised }}
-  {{- $host := regexReplaceAll ":[0-9]+$" . "" | trimAll "[]" | replace "{pod_name}" (print $name "-0") | replace "{ordinal}" "0" }}
-  {{- if not (contains "{" $host) }}
-    {{- $hosts = append $hosts $host }}
-  {{- else if not $given.extraHosts }}
-    {{- fail (printf "the certificate cannot name %s before the Pod runs: list its possible values in security.tls.certManager.extraHosts" $host) }}
+{{- range $template := $advertised }}
+  {{- range $ordinal := until (max 1 $.Values.replicas | int) }}
+    {{- $address := include "oncelog.ofPod" (dict "text" $template "ordinal" $ordinal "root" $) }}
+    {{- $host := regexReplaceAll ":[0-9]+$" $address "" | trimAll "[]" }}
+    {{- if not (contains "{" $host) }}
+      {{- $hosts = append $hosts $host }}
+    {{- else if not $given.extraHosts }}
+      {{- fail (printf "the certificate cannot name %s before the Pod runs: list its possible values in security.tls.certManager.extraHosts" $host) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- $names := dict "dnsNames" list "ipAddresses" list }}

@@ -1,5 +1,6 @@
 {{- with .Values.networkPolicy }}
 {{- if .enabled }}
+{{- $cluster := include "oncelog.cluster" $ | fromYaml }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -19,6 +20,11 @@ spec:
         - podSelector:
             matchLabels:
               {{ include "oncelog.clientLabel" $ }}: "true"
+        {{- if $cluster.tunnelPort }}
+        - podSelector:
+            matchLabels:
+              {{- include "oncelog.selector" $ | nindent 14 }}
+        {{- end }}
         {{- with .clients }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -51,11 +57,30 @@ spec:
               {{ include "oncelog.clientLabel" $ }}: "true"
         {{- end }}
     {{- end }}
+    {{- with $cluster.tunnelPort }}
+    {{- /* By number, because the first Pod has no name for this port when replicas rise from one. */}}
+    - ports:
+        - {port: {{ . }}, protocol: TCP}
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "oncelog.selector" $ | nindent 14 }}
+    {{- end }}
   egress:
     - ports:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
-    {{- with (include "oncelog.cluster" $ | fromYaml).egress }}
+    {{- with $cluster.tunnelPort }}
+    {{- /* Commands in a Pod, such as `oncelog topic list`, are clients of the leader. */}}
+    - ports:
+        - {port: {{ . }}, protocol: TCP}
+        - {port: {{ $.Values.listeners.internal.port }}, protocol: TCP}
+      to:
+        - podSelector:
+            matchLabels:
+              {{- include "oncelog.selector" $ | nindent 14 }}
+    {{- end }}
+    {{- with $cluster.egress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- with .egress }}

@@ -1,4 +1,4 @@
-# Gives the Pod a stable DNS name that also resolves while the broker is not ready.
+# Gives each Pod a stable DNS name that also resolves while the broker is not ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -48,41 +48,78 @@ spec:
     {{- include "oncelog.selector" . | nindent 4 }}
   ports:
     - {name: admin, port: {{ .Values.admin.port }}, targetPort: admin}
-{{- with .Values.listeners.external }}
-{{- if .enabled }}
+{{- with (include "oncelog.cluster" . | fromYaml).tunnelPort }}
+{{- $tunnelPort := . }}
+{{- range $ordinal := until (int $.Values.replicas) }}
+{{- $pod := printf "%s-%d" (include "oncelog.fullname" $) $ordinal }}
 ---
-# The bootstrap address for clients outside the cluster.
+# One broker's address. The leader must be reachable also while it is not ready, as with one damaged partition.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "oncelog.fullname" $ }}-external
+  name: {{ $pod }}
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "oncelog.labels" $ | nindent 4 }}
-  {{- with .service.annotations }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "oncelog.selector" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - {name: kafka, port: {{ $.Values.service.port }}, targetPort: kafka}
+    {{- /*
+    When replicas rise from one, the first Pod leads until the others are ready. It has told them its host name, which is
+    this Service's, and it has no name for the port.
+    */}}
+    - {name: tunnel, port: {{ $tunnelPort }}, targetPort: {{ $tunnelPort }}}
+{{- end }}
+{{- end }}
+{{- with .Values.listeners.external }}
+{{- if .enabled }}
+{{- $service := .service }}
+{{- $bootstrap := dict "name" (printf "%s-external" (include "oncelog.fullname" $)) "annotations" $service.annotations "nodePort" $service.nodePort }}
+{{- range prepend ((include "oncelog.perPod" $ | fromYaml).services | default list) $bootstrap }}
+---
+# {{ if .pod }}One broker's{{ else }}The bootstrap{{ end }} address for clients outside the cluster.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .name }}
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "oncelog.labels" $ | nindent 4 }}
+  {{- with .annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ .service.type }}
-  {{- with .service.loadBalancerClass }}
+  type: {{ $service.type }}
+  {{- with $service.loadBalancerClass }}
   loadBalancerClass: {{ . }}
   {{- end }}
-  {{- with .service.loadBalancerSourceRanges }}
+  {{- with $service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
-  {{- with .service.externalTrafficPolicy }}
+  {{- with $service.externalTrafficPolicy }}
   externalTrafficPolicy: {{ . }}
+  {{- end }}
+  {{- if .pod }}
+  publishNotReadyAddresses: true
   {{- end }}
   selector:
     {{- include "oncelog.selector" $ | nindent 4 }}
+    {{- with .pod }}
+    statefulset.kubernetes.io/pod-name: {{ . }}
+    {{- end }}
   ports:
     - name: kafka-external
-      port: {{ .service.port }}
+      port: {{ $service.port }}
       targetPort: kafka-external
-      {{- with .service.nodePort }}
+      {{- with .nodePort }}
       nodePort: {{ . }}
       {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with (include "oncelog.console" . | fromYaml).service }}
