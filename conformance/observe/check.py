@@ -5,6 +5,7 @@ usage: check.py --broker PROGRAM [--write]
 """
 
 import argparse
+import functools
 import pathlib
 import re
 import subprocess
@@ -15,6 +16,7 @@ from collections.abc import Iterator
 import boards
 import exposition
 import load
+import panels
 import promql
 import style
 import yaml
@@ -65,6 +67,7 @@ def modes_agree(single: set[str], cluster: set[str]) -> Iterator[str]:
     yield from (f"only one mode exports {name}" for name in sorted((single ^ cluster) - own))
 
 
+@functools.cache
 def alerts():
     return [rule for group in yaml.safe_load(RULES.read_text())["groups"] for rule in group["rules"]]
 
@@ -92,7 +95,11 @@ def recorded(families):
     made = {}
     for rule in alerts():
         if "record" in rule:
-            labels = promql.grouped_by(promql.parse(rule["expr"])) or set()
+            tree = promql.parse(rule["expr"])
+            labels = promql.grouped_by(tree)
+            if labels is None:
+                source = exposition.of(families | made, promql.uses(tree)[0].metric)
+                labels = source.labels if source else set()
             made[rule["record"]] = exposition.Family(rule["record"], "gauge", "", {label: None for label in labels})
     return {**families, **OWN, **made}
 
@@ -142,14 +149,24 @@ def unmatched(use, family):
                 yield f"{use.metric} has no {label}={each}"
 
 
+@functools.cache
+def sources(expr: str) -> frozenset[str]:
+    """The exported metrics behind an expression, without the one by which recording rules find a leader."""
+    found: set[str] = set()
+    for use in promql.uses(promql.parse(boards.filled(expr))):
+        rule = next((rule for rule in alerts() if rule.get("record") == use.metric), None)
+        found |= sources(rule["expr"]) - {"oncelog_cluster_leader"} if rule else {use.metric}
+    return frozenset(found)
+
+
 def shown(families):
     """Where each family is used: names of dashboards and alerts."""
     where = {name: set() for name in families}
     for place, expr in expressions():
         if place.endswith(".md"):
             continue
-        for use in promql.uses(promql.parse(boards.filled(expr))):
-            family = exposition.of(families, use.metric)
+        for metric in sources(expr):
+            family = exposition.of(families, metric)
             if family:
                 where[family.name].add(place.split(":")[0] if not place.startswith("rule") else place)
     return where
@@ -270,6 +287,12 @@ def runs(*command, given=None, limit_s=120):
         yield from [line for line in (ended.stdout + ended.stderr).splitlines() if line.strip()]
 
 
+def panels_are_right(leader: str) -> Iterator[str]:
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as tests:
+        yaml.safe_dump(panels.tests(leader), tests)
+        yield from runs("promtool", "test", "rules", tests.name)
+
+
 def main():
     words = argparse.ArgumentParser()
     words.add_argument("--broker", required=True)
@@ -296,12 +319,13 @@ def main():
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
         "promtool: tests of rules": runs("promtool", "test", "rules", str(RULES.with_suffix(".test.yml"))),
+        "promtool: panels through a take-over": panels_are_right(cluster_text),
         "promtool: metrics": runs("promtool", "check", "metrics", given=text),
         "promtool: metrics in cluster mode": runs("promtool", "check", "metrics", given=cluster_text),
         "mypy": runs(sys.executable, "-m", "mypy", "--config-file", "conformance/runbooks/mypy.ini"),
         "ruff": runs(sys.executable, "-m", "ruff", "check", "conformance/runbooks"),
         "yamllint": runs(sys.executable, "-m", "yamllint", "-s", "-c", str(HERE / "yamllint.yml"), "alerts",
-                         str(HERE / "exceptions.yml")),
+                         str(HERE / "exceptions.yml"), str(panels.CASES)),
     }
     failed = 0
     for name, found in checks.items():

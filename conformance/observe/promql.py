@@ -61,13 +61,22 @@ def grouped_by(node):
     return None
 
 
+def labelling(node):
+    """The metrics whose labels reach the result. The right side of `and` and `unless` only filters."""
+    if isinstance(node, p.BinaryExpr):
+        return labelling(node.lhs) + ([] if str(node.op) in ("and", "unless") else labelling(node.rhs))
+    if isinstance(node, (p.AggregateExpr, p.ParenExpr)):
+        return labelling(node.expr)
+    return uses(node)
+
+
 def groupings(node):
     """Labels of every `by` in the tree, with the metrics below it."""
     if isinstance(node, p.AggregateExpr):
         # Only Prometheus adds the label `pod`, and only in Kubernetes, so it may be dropped but not grouped by.
         drops = node.modifier and node.modifier.type == p.AggModifierType.Without
         labels = [label for label in (node.modifier.labels if node.modifier else []) if not (drops and label == "pod")]
-        own = [(label, uses(node.expr)) for label in labels]
+        own = [(label, labelling(node.expr)) for label in labels]
         return own + groupings(node.expr)
     if isinstance(node, p.Call):
         return [each for arg in node.args for each in groupings(arg)]

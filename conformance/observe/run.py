@@ -1,7 +1,7 @@
 """Runs a broker under load beside a real Prometheus: every query of every dashboard has data, alerts fire and clear,
 and the dashboards are drawn.
 
-usage: run.py --broker PROGRAM --faulty PROGRAM --page FOLDER [--pictures FOLDER] [dashboards] [alerts]
+usage: run.py --broker PROGRAM --faulty PROGRAM --page FOLDER [--pictures FOLDER] [dashboards] [alerts] [takeover]
 """
 
 import argparse
@@ -18,9 +18,9 @@ import time
 import alarms
 import boards
 import scale
+import takeover
 import yaml
 from broker import Broker, Prometheus, until
-from database import Database
 from launch import Process
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -107,20 +107,18 @@ def refused_annotations(prometheus):
 def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
-    often = "cluster.checkpoint_interval_ms=5000"
     with (
         Broker([given.broker], folder / "broker") as broker,
-        Database(folder / "postgres.log") as database,
-        Broker([given.broker], folder / "leader", [*database.settings(folder / "bucket"), often]) as leader,
+        takeover.three_brokers(given.broker, folder) as members,
     ):
-        targets = [broker.admin_address, leader.admin_address]
+        targets = [each.admin_address for each in (broker, *members)]
         with Prometheus(folder / "prometheus", targets) as prometheus:
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)
             load = [given.broker, "demo", "--seconds", str(SHOWN_S + MOVED_S), "--bootstrap"]
             began = time.monotonic()
             with (
                 Process([*load, broker.address], folder / "demo.log") as demo,
-                Process([*load, leader.address], folder / "leader-demo.log"),
+                Process([*load, members[1].address], folder / "cluster-demo.log"),
             ):
                 left = ["asked nothing yet"]
                 while left and time.monotonic() - began < MOVED_S:
@@ -228,7 +226,11 @@ def main():
     words.add_argument("--pictures")
     words.add_argument("stages", nargs="*", default=[])
     given = words.parse_args()
-    stages = {"dashboards": dashboards, "alerts": alerts}
+    stages = {
+        "dashboards": dashboards,
+        "alerts": alerts,
+        "takeover": lambda given, folder: takeover.play(given.broker, folder / "takeover"),
+    }
     wanted = given.stages or list(stages)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="oncelog-observe."))
     wrong = sum(stages[name](given, folder) for name in wanted)

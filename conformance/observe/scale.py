@@ -9,7 +9,7 @@ import yaml
 
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 # Matches thresholds in whole seconds. The fractional fsync threshold is not scaled.
-SECONDS = re.compile(r"(oncelog_\w*_seconds\w*(?:\[\w+\])?\)* [<>] )(\d+)(?![\d.])")
+SECONDS = re.compile(r"(oncelog_\w*_seconds[\w:]*(?:\[\w+\])?\)* [<>] )(\d+)(?![\d.])")
 # A window must cover at least two scrapes.
 LEAST_WINDOW_S = 4
 

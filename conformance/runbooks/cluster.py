@@ -8,33 +8,57 @@ from collections.abc import Iterable
 import load
 from broker import until
 from database import Database
+from launch import reserve_port
+from service import Service
 from stage import Stage
 from volume import MIB
 
 TOPIC = "payments"
 RECORD_BYTES = MIB // 2
 SIZES = [f"cluster.cache_bytes={512 * MIB}"]
+# A busy machine must not cause take-overs of its own.
+PATIENT = "cluster.lease_ms=5000"
 OFTEN = "cluster.checkpoint_interval_ms=1000"
 
 
-class Cluster:
-    """One broker with its database and its bucket."""
+def metric(service: Service, name: str) -> float:
+    """A gauge that the broker hides counts as 0."""
+    lines = service.metrics().splitlines()
+    return next((float(line.split()[1]) for line in lines if line.startswith(f"oncelog_{name} ")), 0)
 
-    def __init__(self, stage: Stage, settings: Iterable[str] = ()) -> None:
+
+def change(service: Service, name: str, value: str | None) -> None:
+    """Sets or removes a setting for the broker's next start."""
+    service.settings = [each for each in service.settings if not each.startswith(f"{name}=")]
+    service.settings += [f"{name}={value}"] if value else []
+
+
+class Cluster:
+    """Brokers with their database and their bucket. `service` is the first leader."""
+
+    def __init__(self, stage: Stage, settings: Iterable[str] = (), brokers: int = 1) -> None:
         self.database = stage.enter_context(Database(stage.folder / "postgres.log"))
         self.bucket, self.away = stage.folder / "bucket", stage.folder / "away"
         # Of two settings with one name, the later counts.
         given = dict(each.split("=", 1) for each in [*self.database.settings(self.bucket), *SIZES, *settings])
-        self.service = stage.broker([f"{name}={value}" for name, value in given.items()])
-        # The runbooks' commands read the settings from this file.
-        given["data_dir"] = str(self.service.data)
-        lines = [f"{name} = {value if value.isdigit() else json.dumps(value)}\n" for name, value in given.items()]
-        (stage.folder / "oncelog.toml").write_text("".join(lines))
+        common = [f"{name}={value}" for name, value in given.items()]
+        self.service = stage.broker(common)
+        nodes = range(2, brokers + 1)
+        self.followers = [stage.member(f"node-{node}", [*common, f"cluster.node_id={node}"]) for node in nodes]
+        for service in (self.service, *self.followers):
+            # The runbooks' commands read the settings from this file.
+            given["data_dir"] = str(service.data)
+            lines = [f"{name} = {value if value.isdigit() else json.dumps(value)}\n" for name, value in given.items()]
+            (service.folder / "oncelog.toml").write_text("".join(lines))
         load.make_topic(self.service.address, TOPIC, 1)
 
     def metric(self, name: str) -> float:
-        lines = self.service.metrics().splitlines()
-        return next(float(line.split()[1]) for line in lines if line.startswith(f"oncelog_{name} "))
+        return metric(self.service, name)
+
+    def leader(self) -> Service:
+        """Waits until one of the brokers, which must all run, serves as the leader."""
+        brokers = (self.service, *self.followers)
+        return until("a leader", lambda: [each for each in brokers if metric(each, "start_time_seconds")], 60)[0]
 
     def write(self, records: int) -> None:
         writer = load.producer(self.service.address, "writer", timeout_ms=120_000)
@@ -121,14 +145,62 @@ def groups_resent(stage: Stage) -> None:
 
 
 def leader_changes(stage: Stage) -> None:
-    """The leader is killed again and again."""
-    cluster = Cluster(stage)
+    """Of three brokers, the one that leads is killed again and again."""
+    cluster = Cluster(stage, brokers=3)
     for _ in range(4):
-        scraped(stage, f"cluster:oncelog_start_time_seconds:leader{{@}} >= {cluster.metric('start_time_seconds')}")
-        cluster.service.kill()
-        cluster.service.start()
+        leader = cluster.leader()
+        scraped(stage, f"cluster:oncelog_start_time_seconds:leader{{@}} >= {metric(leader, 'start_time_seconds')}")
+        leader.kill()
+        leader.start()
+    stage.service = cluster.leader()
     stage.fires()
     stage.follow()
+    stage.clears()
+
+
+def no_warm_follower(stage: Stage) -> None:
+    """Both followers of three brokers are killed."""
+    cluster = Cluster(stage, [PATIENT], brokers=3)
+    scraped(stage, "cluster:oncelog_cluster_brokers:count{@} == 3")
+    for follower in cluster.followers:
+        follower.kill()
+    stage.service = cluster.followers[0]
+    stage.begins()
+    stage.fires()
+    stage.follow(cases=["A follower is not running"])
+    stage.clears()
+
+
+def follower_not_warm(stage: Stage) -> None:
+    """One of three brokers is restarted with a wrong port in the database's URL."""
+    cluster = Cluster(stage, [PATIENT], brokers=3)
+    follower = stage.service = cluster.followers[0]
+    wrong = cluster.database.url.replace(f":{cluster.database.port}", f":{reserve_port()}")
+    change(follower, "cluster.database", wrong)
+    follower.restart()
+    stage.begins()
+    stage.fires()
+    stage.follow({"Remove the cause": lambda: change(follower, "cluster.database", cluster.database.url)})
+    stage.clears()
+
+
+def leader_unreachable(stage: Stage) -> None:
+    """The leader of three brokers advertises a port on which it does not listen."""
+    cluster = Cluster(stage, [PATIENT])
+    leader, common = cluster.service, [each for each in cluster.service.settings if each.startswith("cluster.")]
+    change(leader, "cluster.advertised", f"127.0.0.1:{reserve_port()}")
+    leader.restart()
+    cluster.leader()
+    followers = [stage.member(f"node-{node}", [*common, f"cluster.node_id={node}"], ready=False) for node in (2, 3)]
+    stage.service = followers[0]
+    stage.begins()
+    stage.fires()
+
+    def correct() -> None:
+        change(leader, "cluster.advertised", None)
+        leader.restart()
+
+    stage.follow({"Correct the leader's `cluster.advertised`": correct}, ["The address is wrong", "In every case"])
     stage.clears()
 
 
@@ -201,6 +273,9 @@ SCENES = {
     "OncelogClusterObjectLost": object_lost,
     "OncelogClusterGroupsResent": groups_resent,
     "OncelogClusterLeaderChanges": leader_changes,
+    "OncelogClusterNoWarmFollower": no_warm_follower,
+    "OncelogClusterFollowerNotWarm": follower_not_warm,
+    "OncelogClusterLeaderUnreachable": leader_unreachable,
     "OncelogClusterConfirmsSlow": confirms_slow,
     "OncelogClusterNoStandby": no_standby,
     "OncelogClusterBucketFailing": bucket_failing,

@@ -101,6 +101,14 @@ class Stage(contextlib.ExitStack):
         self.begins()
         return service
 
+    def member(self, name: str, settings: Iterable[str], ready: bool = True) -> Service:
+        """Starts another broker of the cluster. Runbooks are followed at `service`, which a scenario may set to it."""
+        service = Service(self.run.program, self.folder / name, settings=settings)
+        self.callback(service.stop)
+        (service.start if ready else service.restart)()
+        self.run.scrape(service.admin_address, self.job)
+        return service
+
     def volume(self, mib: int) -> Volume:
         made = Volume(self.folder, mib)
         self.callback(made.close)
@@ -137,7 +145,9 @@ class Stage(contextlib.ExitStack):
 
     def is_own(self, labels: Mapping[str, str], service: Service) -> bool:
         """An alert about a whole cluster names no instance."""
-        return labels.get("instance") == service.admin_address or labels.get("job") == self.alert
+        if "instance" in labels:
+            return labels["instance"] == service.admin_address
+        return labels.get("job") == self.alert
 
     def becomes(self, what: str, state: Callable[[str], bool]) -> float:
         """Waits for the alert state and returns the elapsed time."""

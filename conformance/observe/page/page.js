@@ -200,12 +200,13 @@ function bargauge(body, panel, found) {
 }
 
 function table(body, panel, found) {
-  const hidden = Object.keys(panel.transformations[0].options.excludeByName);
-  const columns = [...new Set(found.flatMap(({ labels }) => Object.keys(labels)))].filter((name) => !hidden.includes(name));
+  const { excludeByName, renameByName } = panel.transformations[0].options;
+  const rows = found.map(({ labels, points }) => ({ ...labels, Value: last(points) }));
+  const columns = [...new Set(rows.flatMap(Object.keys))].filter((name) => !excludeByName[name]);
   const box = node('table', 'rows');
   const head = box.insertRow();
-  for (const name of columns) head.append(node('th', '', name));
-  for (const { labels } of found) {
+  for (const name of columns) head.append(node('th', '', renameByName[name] ?? name));
+  for (const labels of rows) {
     const line = box.insertRow();
     for (const name of columns) line.insertCell().textContent = labels[name] ?? '';
   }

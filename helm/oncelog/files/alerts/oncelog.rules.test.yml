@@ -1387,11 +1387,13 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
 
-  - name: "OncelogClusterNoLeader: a: its cluster has lost its leader; b follows c in another namespace, and then takes over"
+  - name: "OncelogClusterNoLeader: a and d have lost their leader, which is one alert; b follows c in another namespace, and then takes over"
     interval: 1m
     input_series:
       - series: 'oncelog_cluster_leader{job="oncelog",instance="a",namespace="shop"}'
         values: '1 1 0x8'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d",namespace="shop"}'
+        values: '0x9'
       - series: 'oncelog_cluster_leader{job="oncelog",instance="b",namespace="bank",pod="b"}'
         values: '0x4 1x5'
       - series: 'oncelog_cluster_leader{job="oncelog",instance="c",namespace="bank",pod="c"}'
@@ -1406,12 +1408,11 @@ tests:
           - exp_labels:
               severity: critical
               job: oncelog
-              instance: a
               namespace: shop
             exp_annotations:
               summary: Cluster has no leader
               description: >-
-                a does not lead, and no other broker of its cluster does, so no client is served. Most likely
+                No broker of the cluster leads, so no client is served. Most likely
                 the database or the bucket cannot be used. /readyz says why.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterNoLeader.md
@@ -1461,9 +1462,9 @@ tests:
   - name: "OncelogClusterHalted: a is halted; b only during a short restore"
     interval: 1m
     input_series:
-      - series: 'oncelog_cluster_halted{job="oncelog",instance="a"}'
+      - series: 'oncelog_cluster_halted{job="oncelog",instance="a",namespace="a"}'
         values: '0 1x5'
-      - series: 'oncelog_cluster_halted{job="oncelog",instance="b"}'
+      - series: 'oncelog_cluster_halted{job="oncelog",instance="b",namespace="b"}'
         values: '0 0 0 1 0 0'
     alert_rule_test:
       - alertname: OncelogClusterHalted
@@ -1475,11 +1476,11 @@ tests:
           - exp_labels:
               severity: critical
               job: oncelog
-              instance: a
+              namespace: a
             exp_annotations:
               summary: Cluster is halted and needs a restore
               description: >-
-                a: the database has lost confirmed data, or a restore was not finished. No client is served
+                The database has lost confirmed data, or a restore was not finished. No client is served
                 until "oncelog cluster restore" has run.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterHalted.md
@@ -1580,17 +1581,17 @@ tests:
   - name: "OncelogClusterConfirmsSlow: a: all take between 0.1 and 0.5 s; b: all less"
     interval: 1m
     input_series:
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="0.1"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",namespace="a",le="0.1"}'
         values: '0x20'
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="0.5"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",namespace="a",le="0.5"}'
         values: '0+300x20'
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",le="+Inf"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",namespace="a",le="+Inf"}'
         values: '0+300x20'
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="0.1"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",namespace="b",le="0.1"}'
         values: '0+300x20'
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="0.5"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",namespace="b",le="0.5"}'
         values: '0+300x20'
-      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",le="+Inf"}'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",namespace="b",le="+Inf"}'
         values: '0+300x20'
     alert_rule_test:
       - alertname: OncelogClusterConfirmsSlow
@@ -1602,11 +1603,11 @@ tests:
           - exp_labels:
               severity: warning
               job: oncelog
-              instance: a
+              namespace: a
             exp_annotations:
               summary: The database is slow to commit
               description: >-
-                a: the slowest 1 % of the database's commits take 496ms or longer. Producers with acks=all and
+                The slowest 1 % of the database's commits take 496ms or longer. Producers with acks=all and
                 every transaction wait for them.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
@@ -1614,10 +1615,14 @@ tests:
   - name: "OncelogClusterNoStandby: a has none; b lacks it for three minutes"
     interval: 1m
     input_series:
-      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="a"}'
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="a",namespace="a"}'
         values: '1x10'
-      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="b"}'
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="b",namespace="b"}'
         values: '0x3 1x2 0x4'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",namespace="a"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",namespace="b"}'
+        values: '1x10'
     alert_rule_test:
       - alertname: OncelogClusterNoStandby
         eval_time: 4m
@@ -1628,11 +1633,11 @@ tests:
           - exp_labels:
               severity: warning
               job: oncelog
-              instance: a
+              namespace: a
             exp_annotations:
               summary: The database has no synchronous standby
               description: >-
-                a: the database confirms commits that only its own machine has. Losing that machine loses the
+                The database confirms commits that only its own machine has. Losing that machine loses the
                 acknowledged records since the last checkpoint.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterNoStandby.md
@@ -1667,7 +1672,7 @@ tests:
             exp_annotations:
               summary: Calls to the bucket fail
               description: >-
-                a: 100% of the put calls to the bucket fail. The journal grows without checkpoints, and records
+                a: 100% of the put calls to the bucket fail. While it leads, the journal grows without checkpoints, and records
                 that are not in the cache cannot be read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
@@ -1682,7 +1687,7 @@ tests:
             exp_annotations:
               summary: Calls to the bucket fail
               description: >-
-                a: 100% of the put calls to the bucket fail. The journal grows without checkpoints, and records
+                a: 100% of the put calls to the bucket fail. While it leads, the journal grows without checkpoints, and records
                 that are not in the cache cannot be read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
@@ -1690,18 +1695,24 @@ tests:
   - name: "OncelogClusterJournalFilling: a stays at 80 %; b is trimmed in time; c has not measured its limit yet"
     interval: 1m
     input_series:
-      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="a"}'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="a",namespace="a"}'
         values: '800x6'
-      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="a"}'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="a",namespace="a"}'
         values: '1000x6'
-      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="b"}'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="b",namespace="b"}'
         values: '300 600 800 780 300 600 300'
-      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="b"}'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="b",namespace="b"}'
         values: '1000x6'
-      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="c"}'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="c",namespace="c"}'
         values: '100x6'
-      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="c"}'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="c",namespace="c"}'
         values: '0x6'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",namespace="a"}'
+        values: '1x6'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",namespace="b"}'
+        values: '1x6'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",namespace="c"}'
+        values: '1x6'
     alert_rule_test:
       - alertname: OncelogClusterJournalFilling
         eval_time: 1m
@@ -1712,11 +1723,11 @@ tests:
           - exp_labels:
               severity: warning
               job: oncelog
-              instance: a
+              namespace: a
             exp_annotations:
               summary: The journal is close to its limit
               description: >-
-                a: the journal in the database takes 80% of cluster.journal_bytes. Shortly before 100 % the
+                The journal in the database takes 80% of cluster.journal_bytes. Shortly before 100 % the
                 broker refuses records.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
@@ -1724,21 +1735,21 @@ tests:
   - name: "OncelogClusterCheckpointOld: a takes none any more; b is idle, and takes one each hour; c follows; d has none yet"
     interval: 1m
     input_series:
-      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="a"}'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="a",namespace="a"}'
         values: '60x90'
-      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",namespace="a"}'
         values: '1x90'
-      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="b"}'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="b",namespace="b"}'
         values: '60x60 3660x29'
-      - series: 'oncelog_cluster_leader{job="oncelog",instance="b"}'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",namespace="b"}'
         values: '1x90'
-      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="c"}'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="c",namespace="c"}'
         values: '60x90'
-      - series: 'oncelog_cluster_leader{job="oncelog",instance="c"}'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",namespace="c"}'
         values: '0x90'
-      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="d"}'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="d",namespace="d"}'
         values: '0x90'
-      - series: 'oncelog_cluster_leader{job="oncelog",instance="d"}'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d",namespace="d"}'
         values: '1x90'
     alert_rule_test:
       - alertname: OncelogClusterCheckpointOld
@@ -1750,11 +1761,433 @@ tests:
           - exp_labels:
               severity: warning
               job: oncelog
-              instance: a
+              namespace: a
             exp_annotations:
               summary: The newest checkpoint is old
               description: >-
-                a: the newest checkpoint in the bucket is 1h 20m 0s old. Only the database has the records since
+                The newest checkpoint in the bucket is 1h 20m 0s old. Only the database has the records since
                 then.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md
+
+  - name: >-
+      OncelogClusterNoWarmFollower: shop loses both followers, and gets one back; bank has one broker; in lab, a
+      second process replaces the only broker; in old, a standby with the same node id ends after 20 minutes
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x30'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0x30'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '3x2 1x16 2x10'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '10x30'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '0x2 stale _x15 0x10'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '1x2 stale _x15 1x10'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x2 stale'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '1x2 stale'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '1x30'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '0x30'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '1x30'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '10x30'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="e",pod="e",namespace="lab"}'
+        values: '1x5 stale'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="e",pod="e",namespace="lab"}'
+        values: '0x5 stale'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="e",pod="e",namespace="lab"}'
+        values: '1x5 stale'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="e",pod="e",namespace="lab"}'
+        values: '10x5 stale'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="f",pod="f",namespace="lab"}'
+        values: '_x3 0x2 1x24'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="f",pod="f",namespace="lab"}'
+        values: '_x3 1x2 0x24'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="f",pod="f",namespace="lab"}'
+        values: '_x3 1x27'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="f",pod="f",namespace="lab"}'
+        values: '_x6 360x24'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="g",pod="g",namespace="old"}'
+        values: '1x30'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="g",pod="g",namespace="old"}'
+        values: '0x30'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="g",pod="g",namespace="old"}'
+        values: '1x30'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="g",pod="g",namespace="old"}'
+        values: '10x30'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="h",pod="h",namespace="old"}'
+        values: '0x20 stale'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="h",pod="h",namespace="old"}'
+        values: '1x20 stale'
+    alert_rule_test:
+      - alertname: OncelogClusterNoWarmFollower
+        eval_time: 7m
+        exp_alerts: []
+      - alertname: OncelogClusterNoWarmFollower
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: shop
+            exp_annotations:
+              summary: No follower can take over at once
+              description: >-
+                The cluster has or recently had several brokers, and none of its followers is up to date and warm.
+                If the leader fails, clients wait until a broker has started and downloaded what it needs.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+      - alertname: OncelogClusterNoWarmFollower
+        eval_time: 22m
+        exp_alerts: []
+      - alertname: OncelogClusterNoWarmFollower
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: old
+            exp_annotations:
+              summary: No follower can take over at once
+              description: >-
+                The cluster has or recently had several brokers, and none of its followers is up to date and warm.
+                If the leader fails, clients wait until a broker has started and downloaded what it needs.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+
+  - name: >-
+      OncelogClusterNoWarmFollower: ends six hours after a cluster was scaled down to one broker
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x365'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0x365'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '3 1x364'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '10x365'
+    promql_expr_test:
+      - expr: count by (alertname, namespace, instance) (ALERTS{alertstate="firing", alertname="OncelogClusterNoWarmFollower"})
+        eval_time: 355m
+        exp_samples:
+          - {labels: '{alertname="OncelogClusterNoWarmFollower",namespace="shop"}', value: 1}
+      - expr: count by (alertname, namespace, instance) (ALERTS{alertstate="firing", alertname="OncelogClusterNoWarmFollower"})
+        eval_time: 362m
+        exp_samples: []
+
+  - name: >-
+      OncelogClusterFollowerNotWarm and LeaderUnreachable: in shop, b stays cold and c does not reach the leader; bank
+      loses its database, which is only OncelogClusterNoLeader
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x20'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '3x20'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '10x20'
+      - series: 'oncelog_cluster_leader_unreachable{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '0x17 1x2'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '1x20'
+      - series: 'oncelog_cluster_leader_unreachable{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0 1x17 0 0'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '1 0x19'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '2x20'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '10 stale'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="e",pod="e",namespace="bank"}'
+        values: '0x20'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="e",pod="e",namespace="bank"}'
+        values: '1 0x19'
+      - series: 'oncelog_cluster_leader_unreachable{job="oncelog",instance="e",pod="e",namespace="bank"}'
+        values: '0 1x19'
+    alert_rule_test:
+      - alertname: OncelogClusterFollowerNotWarm
+        eval_time: 14m
+        exp_alerts: []
+      - alertname: OncelogClusterFollowerNotWarm
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: shop
+              instance: b
+              pod: b
+            exp_annotations:
+              summary: A follower does not catch up
+              description: >-
+                b is running, but has not been up to date and warm for 15 minutes, so the cluster has one broker
+                less to fall back on. /readyz on the same port says why.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterFollowerNotWarm.md
+      - alertname: OncelogClusterFollowerNotWarm
+        eval_time: 18m
+        exp_alerts: []
+      - alertname: OncelogClusterLeaderUnreachable
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: OncelogClusterLeaderUnreachable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: shop
+              instance: c
+              pod: c
+            exp_annotations:
+              summary: A follower cannot reach the leader
+              description: >-
+                c cannot forward requests to the leader, so clients that ask it get no answer and must try another
+                broker. /readyz on the same port names the address and the error.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterLeaderUnreachable.md
+      - alertname: OncelogClusterLeaderUnreachable
+        eval_time: 19m
+        exp_alerts: []
+      - alertname: OncelogClusterNoWarmFollower
+        eval_time: 17m
+        exp_alerts: []
+
+  - name: >-
+      A rolling upgrade of three brokers that moves the lead three times fires nothing. The last values of each leader
+      look bad, and its successor has none of these problems
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '1x2 0x5 1x11'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x3 1x4 0x11'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '3x20'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '10x2 stale _x5 540x11'
+      - series: 'oncelog_ready{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '1x2 0 1x16'
+      - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x1 70 stale _x5 0x11'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x1 1 stale _x5 0x11'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="c",pod="c",namespace="shop"}'
+        values: '0x1 1 stale _x5 0x11'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '0x2 1x2 0x14'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '1x2 0x3 1x13'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '3x20'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: 'stale _x2 180x2 stale _x14'
+      - series: 'oncelog_ready{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '1x5 0 1x13'
+      - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: 'stale _x2 0x1 70 stale _x14'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: 'stale _x2 0x1 1 stale _x14'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: 'stale _x2 0x1 1 stale _x14'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0x5 1x2 0x11'
+      - series: 'oncelog_cluster_warm{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x5 0x3 1x10'
+      - series: 'oncelog_cluster_members{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '3x20'
+      - series: 'oncelog_start_time_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: 'stale _x5 360x2 stale _x11'
+      - series: 'oncelog_ready{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x8 0 1x10'
+      - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: 'stale _x5 0x1 70 stale _x11'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: 'stale _x5 0x1 1 stale _x11'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: 'stale _x5 0x1 1 stale _x11'
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing", alertname!="OncelogDown"}[20m])
+        eval_time: 20m
+        exp_samples: []
+
+  - name: >-
+      Alerts about the state and the load stay the same through a take-over. In shop, a is killed after 95 minutes,
+      nobody leads at one scrape, and b goes on with the same problems. The single node s has the labels of that
+      cluster, and bank is a healthy cluster
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '0x96 1x13'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '1x110'
+      - series: 'oncelog_transaction_open_age_seconds_max{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '780x95 stale'
+      - series: 'oncelog_transaction_open_age_seconds_max{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 780x13'
+      - series: 'oncelog_transaction_max_timeout_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '900x95 stale'
+      - series: 'oncelog_transaction_max_timeout_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '900x110'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_partition_lso_lag_seconds{job="oncelog",instance="a",pod="a",namespace="shop",topic="t"}'
+        values: '400x95 stale'
+      - series: 'oncelog_partition_lso_lag_seconds{job="oncelog",instance="b",pod="b",namespace="shop",topic="t"}'
+        values: '_x97 400x13'
+      - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '70x95 stale'
+      - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 70x13'
+      - series: 'oncelog_producer_ids{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '100x55 2000+100x39 stale'
+      - series: 'oncelog_producer_ids{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 6100+100x13'
+      - series: 'oncelog_group_lag_records{job="oncelog",instance="a",pod="a",namespace="shop",group="g",to="last_stable_offset"}'
+        values: '0+100x95 stale'
+      - series: 'oncelog_group_lag_records{job="oncelog",instance="b",pod="b",namespace="shop",group="g",to="last_stable_offset"}'
+        values: '_x97 9700+100x13'
+      - series: 'oncelog_group_active{job="oncelog",instance="a",pod="a",namespace="shop",group="g"}'
+        values: '1x95 stale'
+      - series: 'oncelog_group_active{job="oncelog",instance="b",pod="b",namespace="shop",group="g"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_partition_damaged{job="oncelog",instance="a",pod="a",namespace="shop",topic="t",partition="0"}'
+        values: '1x95 stale'
+      - series: 'oncelog_partition_damaged{job="oncelog",instance="b",pod="b",namespace="shop",topic="t",partition="0"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_disk_free_bytes{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '40x95 stale'
+      - series: 'oncelog_disk_free_bytes{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 40x13'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1000x95 stale'
+      - series: 'oncelog_disk_total_bytes{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1000x13'
+      - series: 'oncelog_disk_low_free_bytes{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '50x95 stale'
+      - series: 'oncelog_disk_low_free_bytes{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 50x13'
+      - series: 'oncelog_compaction_failed_partitions{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_compaction_failed_partitions{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '960x95 stale'
+      - series: 'oncelog_cluster_journal_bytes{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 960x13'
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_cluster_standby_missing{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '60x95 stale'
+      - series: 'oncelog_cluster_checkpoint_timestamp_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 60x13'
+      - series: 'oncelog_transaction_marker_writes_total{job="oncelog",instance="a",pod="a",namespace="shop",type="commit",result="error"}'
+        values: '0+60x95 stale'
+      - series: 'oncelog_transaction_marker_writes_total{job="oncelog",instance="b",pod="b",namespace="shop",type="commit",result="error"}'
+        values: '0x96 60+60x13'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="a",pod="a",namespace="shop",reason="stale_epoch"}'
+        values: '0+20x95 stale'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="b",pod="b",namespace="shop",reason="stale_epoch"}'
+        values: '0x96 20+20x13'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="a",pod="a",namespace="shop",reason="timeout_bump"}'
+        values: '0+1x95 stale'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="b",pod="b",namespace="shop",reason="timeout_bump"}'
+        values: '0x96 1+1x13'
+      - series: 'oncelog_transactions_completed_total{job="oncelog",instance="a",pod="a",namespace="shop",outcome="abort",reason="timeout"}'
+        values: '0+300x95 stale'
+      - series: 'oncelog_transactions_completed_total{job="oncelog",instance="b",pod="b",namespace="shop",outcome="abort",reason="timeout"}'
+        values: '0x96 300+300x13'
+      - series: 'oncelog_fsync_duration_seconds_bucket{job="oncelog",instance="a",pod="a",namespace="shop",file="ledger",le="1"}'
+        values: '0+60x95 stale'
+      - series: 'oncelog_fsync_duration_seconds_bucket{job="oncelog",instance="b",pod="b",namespace="shop",file="ledger",le="1"}'
+        values: '0x96 60+60x13'
+      - series: 'oncelog_fsync_duration_seconds_bucket{job="oncelog",instance="a",pod="a",namespace="shop",file="ledger",le="+Inf"}'
+        values: '0+60x95 stale'
+      - series: 'oncelog_fsync_duration_seconds_bucket{job="oncelog",instance="b",pod="b",namespace="shop",file="ledger",le="+Inf"}'
+        values: '0x96 60+60x13'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",pod="a",namespace="shop",le="1"}'
+        values: '0+60x95 stale'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",pod="b",namespace="shop",le="1"}'
+        values: '0x96 60+60x13'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="a",pod="a",namespace="shop",le="+Inf"}'
+        values: '0+60x95 stale'
+      - series: 'oncelog_cluster_confirm_duration_seconds_bucket{job="oncelog",instance="b",pod="b",namespace="shop",le="+Inf"}'
+        values: '0x96 60+60x13'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="d",pod="d",namespace="bank"}'
+        values: '0x110'
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="s",pod="s",namespace="shop"}'
+        values: '1x110'
+      - series: 'oncelog_partitions_with_late_transactions{job="oncelog",instance="s",pod="s",namespace="shop"}'
+        values: '0x110'
+    promql_expr_test:
+      # Each has fired at all 21 evaluations, and no other has fired at any.
+      - expr: >-
+          sum by (alertname, namespace, instance) (
+          count_over_time(ALERTS{alertstate="firing", alertname!="OncelogDown"}[20m30s]) == bool 21)
+        eval_time: 110m
+        exp_samples:
+          - {labels: '{alertname="OncelogTransactionOpenTooLong",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogLateTransactions",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogReadCommittedStalled",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogMarkerWritesRetrying",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogMarkersStuck",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogFencingStorm",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogFencingPersistent",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogAbortRatioHigh",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogTimeoutAborts",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogProducerIdsExploding",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogGroupFallingBehind",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogPartitionOffline",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogDiskSpaceLow",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogDiskNearlyFull",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogSyncSlow",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogCompactionBehind",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogClusterConfirmsSlow",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogClusterNoStandby",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogClusterJournalFilling",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogClusterCheckpointOld",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogDiskSpaceLow",namespace="shop",instance="s"}', value: 1}
+    alert_rule_test:
+      - alertname: OncelogLateTransactions
+        eval_time: 97m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              namespace: shop
+            exp_annotations:
+              summary: A transaction is still open after its timeout
+              description: >-
+                The cluster: the broker should have aborted a transaction and has not. Partitions in which it blocks
+                read_committed consumers: 1. "oncelog txn blocked" lists them.
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogLateTransactions.md

@@ -1,6 +1,13 @@
-# Alerts for an oncelog broker scraped as job `oncelog`. docs/runbooks has a page for each alert.
+# Alerts for oncelog brokers scraped as job `oncelog`. docs/runbooks has a page for each alert.
 # Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
 # Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
+#
+# Brokers count as one cluster if their labels differ only in instance and pod. A take-over moves the state and the load
+# to another instance, so alerts about those read series named deployment:…, of which a single node has its own, and a
+# cluster has one without instance and pod. Such an alert stays the same through a take-over. Gauges come from the
+# leader. Windows cover all brokers of the last 15 minutes, because a leader that has died no longer says that it
+# belonged to a cluster. Each of these series is recorded in the group of its alerts, which therefore see it without
+# delay.
 groups:
   - name: oncelog.recording
     rules:
@@ -43,82 +50,156 @@ groups:
           last_over_time(oncelog_disk_free_bytes[3m]) > max_over_time(oncelog_disk_free_bytes[1h] offset 15m)
           unless
           last_over_time(oncelog_cluster_leader[15m])
-      # When the present leader of a cluster began to serve. A broker leads at most once between two startups, so its
-      # counter of claims never shows an increase.
+      # When the present leader of a cluster began to serve. The counter of claims misses a broker that takes the lead
+      # before its first scrape.
       - record: cluster:oncelog_start_time_seconds:leader
         expr: max without (instance, pod) (oncelog_start_time_seconds > 0 and oncelog_cluster_leader == 1)
 
   - name: oncelog.transactions
     rules:
+      - record: deployment:oncelog_transaction_open_age_seconds_max:current
+        expr: |-
+          oncelog_transaction_open_age_seconds_max unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_transaction_open_age_seconds_max and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_transaction_max_timeout_seconds:current
+        expr: |-
+          oncelog_transaction_max_timeout_seconds unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_transaction_max_timeout_seconds and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_partitions_with_late_transactions:current
+        expr: |-
+          oncelog_partitions_with_late_transactions unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_partitions_with_late_transactions and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_transaction_marker_oldest_pending_seconds:current
+        expr: |-
+          oncelog_transaction_marker_oldest_pending_seconds unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_transaction_marker_oldest_pending_seconds and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_producer_ids:current
+        expr: |-
+          oncelog_producer_ids unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_producer_ids and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_partition_lso_lag_seconds:max3m
+        expr: |-
+          max by (job, instance, topic) (max_over_time(oncelog_partition_lso_lag_seconds[3m]))
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_partition_lso_lag_seconds[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_transaction_marker_writes:rate5m
+        expr: |-
+          sum by (job, instance, type, result) (rate(oncelog_transaction_marker_writes_total[5m]))
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or sum without (instance, pod) (
+            rate(oncelog_transaction_marker_writes_total[5m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_fencing_events:rate5m
+        expr: |-
+          sum by (job, instance, reason) (rate(oncelog_fencing_events_total[5m]))
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or sum without (instance, pod) (
+            rate(oncelog_fencing_events_total[5m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_transactions_completed:rate5m
+        expr: |-
+          sum by (job, instance, outcome, reason) (rate(oncelog_transactions_completed_total[5m]))
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or sum without (instance, pod) (
+            rate(oncelog_transactions_completed_total[5m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_transactions_timed_out:increase10m
+        expr: |-
+          sum by (job, instance) (
+            increase(oncelog_transactions_completed_total{outcome="abort", reason="timeout"}[10m])
+          )
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or sum without (instance, pod, outcome, reason) (
+            increase(oncelog_transactions_completed_total{outcome="abort", reason="timeout"}[10m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+
       - alert: OncelogTransactionOpenTooLong
         expr: |-
-          last_over_time(oncelog_transaction_open_age_seconds_max[3m])
-          > 0.8 * last_over_time(oncelog_transaction_max_timeout_seconds[3m])
+          last_over_time(deployment:oncelog_transaction_open_age_seconds_max:current[3m])
+          > 0.8 * last_over_time(deployment:oncelog_transaction_max_timeout_seconds:current[3m])
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: A transaction has been open for unusually long
           description: >-
-            {{ $labels.instance }}: the oldest transaction has been open for {{ $value | humanizeDuration }},
-            more than 80 % of the longest timeout allowed. Until it ends, read_committed consumers get no
-            newer records from its partitions.
+            {{ or $labels.instance "The cluster" }}: the oldest transaction has been open for
+            {{ $value | humanizeDuration }}, more than 80 % of the longest timeout allowed. Until it ends,
+            read_committed consumers get no newer records from its partitions.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
 
       - alert: OncelogLateTransactions
-        expr: last_over_time(oncelog_partitions_with_late_transactions[3m]) > 0
+        expr: last_over_time(deployment:oncelog_partitions_with_late_transactions:current[3m]) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: A transaction is still open after its timeout
           description: >-
-            {{ $labels.instance }}: the broker should have aborted a transaction and has not. Partitions in
-            which it blocks read_committed consumers: {{ $value }}. "oncelog txn blocked" lists them.
+            {{ or $labels.instance "The cluster" }}: the broker should have aborted a transaction and has not.
+            Partitions in which it blocks read_committed consumers: {{ $value }}. "oncelog txn blocked" lists them.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogLateTransactions.md
 
       # The age is that of one transaction, so that short ones in a row do not add up.
       - alert: OncelogReadCommittedStalled
-        expr: max by (job, instance, topic) (max_over_time(oncelog_partition_lso_lag_seconds[3m])) > 300
+        expr: deployment:oncelog_partition_lso_lag_seconds:max3m > 300
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: read_committed consumers get no new records
           description: >-
-            {{ $labels.instance }}: one open transaction has blocked the read_committed consumers of topic {{
-            $labels.topic }} for {{ $value | humanizeDuration }}. "oncelog txn blocked" shows whose
+            {{ or $labels.instance "The cluster" }}: one open transaction has blocked the read_committed consumers
+            of topic {{ $labels.topic }} for {{ $value | humanizeDuration }}. "oncelog txn blocked" shows whose
             transaction it is.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
 
       - alert: OncelogMarkerWritesRetrying
-        expr: instance:oncelog_marker_writes_failed:ratio_rate5m > 0.05
+        expr: |-
+          sum without (type, result) (deployment:oncelog_transaction_marker_writes:rate5m{result="error"})
+          / sum without (type, result) (deployment:oncelog_transaction_marker_writes:rate5m)
+          > 0.05
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: Commit and abort markers cannot be written
           description: >-
-            {{ $labels.instance }}: {{ $value | humanizePercentage }} of the attempts to write a commit or
-            abort marker fail, and are retried. Nothing is lost, but read_committed consumers do not get the
-            records of these transactions yet.
+            {{ or $labels.instance "The cluster" }}: {{ $value | humanizePercentage }} of the attempts to write a
+            commit or abort marker fail, and are retried. Nothing is lost, but read_committed consumers do not get
+            the records of these transactions yet.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogMarkerWritesRetrying.md
 
       - alert: OncelogMarkersStuck
-        expr: last_over_time(oncelog_transaction_marker_oldest_pending_seconds[3m]) > 60
+        expr: last_over_time(deployment:oncelog_transaction_marker_oldest_pending_seconds:current[3m]) > 60
         for: 2m
         labels:
           severity: critical
         annotations:
           summary: Commit or abort not visible to readers for over a minute
           description: >-
-            {{ $labels.instance }}: a transaction was committed or aborted {{ $value | humanizeDuration }}
-            ago, and its marker is still not written in all its partitions. read_committed
-            consumers of those partitions are blocked.
+            {{ or $labels.instance "The cluster" }}: a transaction was committed or aborted
+            {{ $value | humanizeDuration }} ago, and its marker is still not written in all its partitions.
+            read_committed consumers of those partitions are blocked.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogMarkersStuck.md
 
@@ -127,10 +208,8 @@ groups:
         expr: |-
           60
           * (
-            max by (job, instance) (
-              sum by (job, instance, reason) (rate(oncelog_fencing_events_total{reason=~"init_producer_id|stale_epoch"}[5m]))
-            )
-            - sum by (job, instance) (rate(oncelog_fencing_events_total{reason="timeout_bump"}[5m]))
+            max without (reason) (deployment:oncelog_fencing_events:rate5m{reason=~"init_producer_id|stale_epoch"})
+            - sum without (reason) (deployment:oncelog_fencing_events:rate5m{reason="timeout_bump"})
           )
           > 3
         for: 10m
@@ -139,8 +218,8 @@ groups:
         annotations:
           summary: Producers fence each other
           description: >-
-            {{ $labels.instance }}: {{ $value | humanize }} times a minute a producer is fenced. Most likely
-            two running producers use the same transactional.id, and neither can commit.
+            {{ or $labels.instance "The cluster" }}: {{ $value | humanize }} times a minute a producer is fenced.
+            Most likely two running producers use the same transactional.id, and neither can commit.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingStorm.md
 
@@ -148,10 +227,8 @@ groups:
       - alert: OncelogFencingPersistent
         expr: |-
           60
-          * max by (job, instance) (
-            sum by (job, instance, reason) (
-              rate(oncelog_fencing_events_total{reason=~"init_producer_id|stale_epoch|timeout_bump"}[5m])
-            )
+          * max without (reason) (
+            deployment:oncelog_fencing_events:rate5m{reason=~"init_producer_id|stale_epoch|timeout_bump"}
           )
           > 0.5
         for: 30m
@@ -160,41 +237,42 @@ groups:
         annotations:
           summary: Producers have been fenced repeatedly for 30 minutes
           description: >-
-            {{ $labels.instance }}: {{ $value | humanize }} times a minute a producer is fenced, and its
-            transaction is aborted. Two running producers use the same transactional.id, or an application
+            {{ or $labels.instance "The cluster" }}: {{ $value | humanize }} times a minute a producer is fenced,
+            and its transaction is aborted. Two running producers use the same transactional.id, or an application
             keeps restarting, or its transactions take longer than transaction.timeout.ms.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingPersistent.md
 
       - alert: OncelogAbortRatioHigh
         expr: |-
-          instance:oncelog_transactions_aborted:ratio_rate5m > 0.2
-          and instance:oncelog_transactions_completed:rate5m > 1
+          sum without (outcome, reason) (deployment:oncelog_transactions_completed:rate5m{outcome="abort"})
+          / (sum without (outcome, reason) (deployment:oncelog_transactions_completed:rate5m) > 1)
+          > 0.2
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: Many transactions are aborted
           description: >-
-            {{ $labels.instance }}: {{ $value | humanizePercentage }} of the transactions are aborted.
-            read_committed consumers never get their records; the applications have to send them again.
+            {{ or $labels.instance "The cluster" }}: {{ $value | humanizePercentage }} of the transactions are
+            aborted. read_committed consumers never get their records; the applications have to send them again.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogAbortRatioHigh.md
 
       - alert: OncelogTimeoutAborts
-        expr: sum by (job, instance) (increase(oncelog_transactions_completed_total{outcome="abort", reason="timeout"}[10m])) > 0
+        expr: deployment:oncelog_transactions_timed_out:increase10m > 0
         for: 5m
         labels:
           severity: info
         annotations:
           summary: Transactions exceeded their timeout
           description: >-
-            {{ $labels.instance }}: about {{ $value | humanize }} transactions were aborted in the last ten
-            minutes because their producers did not end them within transaction.timeout.ms.
+            {{ or $labels.instance "The cluster" }}: about {{ $value | humanize }} transactions were aborted in the
+            last ten minutes because their producers did not end them within transaction.timeout.ms.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTimeoutAborts.md
 
-      # A follower is never ready, and a cluster without a leader has an alert of its own.
+      # Followers, and a cluster without a leader, have alerts of their own.
       - alert: OncelogNotReady
         expr: oncelog_ready == 0 unless oncelog_cluster_leader == 0
         for: 1m
@@ -245,46 +323,94 @@ groups:
 
       - alert: OncelogProducerIdsExploding
         expr: |-
-          oncelog_producer_ids > 1000
-          and oncelog_producer_ids > 2 * (oncelog_producer_ids offset 1h)
-          and delta(oncelog_producer_ids[15m]) > 0
+          last_over_time(deployment:oncelog_producer_ids:current[3m]) > 1000
+          and last_over_time(deployment:oncelog_producer_ids:current[3m])
+          > 2 * last_over_time(deployment:oncelog_producer_ids:current[3m] offset 1h)
+          and delta(deployment:oncelog_producer_ids:current[15m]) > 0
         for: 30m
         labels:
           severity: warning
         annotations:
           summary: Number of producers doubled within an hour
           description: >-
-            {{ $labels.instance }}: the broker keeps the state of {{ $value }} producers, more than twice as
-            many as an hour ago, and each takes memory. Most likely an application creates a new producer for
-            each piece of work instead of keeping one.
+            {{ or $labels.instance "The cluster" }}: the broker keeps the state of {{ $value }} producers, more than
+            twice as many as an hour ago, and each takes memory. Most likely an application creates a new producer
+            for each piece of work instead of keeping one.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogProducerIdsExploding.md
 
   - name: oncelog.consumers
     rules:
+      - record: deployment:oncelog_group_lag_records:min10m
+        expr: |-
+          min_over_time(oncelog_group_lag_records{to="last_stable_offset"}[10m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or min without (instance, pod) (
+            min_over_time(oncelog_group_lag_records{to="last_stable_offset"}[10m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_group_active:max10m
+        expr: |-
+          max_over_time(oncelog_group_active[10m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_group_active[10m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
       # members that commits nothing is abandoned.
       - alert: OncelogGroupFallingBehind
         expr: |-
           max without (to) (
-            min_over_time(oncelog_group_lag_records{to="last_stable_offset"}[10m])
-            > min_over_time(oncelog_group_lag_records{to="last_stable_offset"}[10m] offset 10m)
+            deployment:oncelog_group_lag_records:min10m > deployment:oncelog_group_lag_records:min10m offset 10m
           )
-          and on (job, instance, group) max_over_time(oncelog_group_active[10m]) > 0
+          and deployment:oncelog_group_active:max10m > 0
         for: 20m
         labels:
           severity: warning
         annotations:
           summary: Consumer group lag keeps growing
           description: >-
-            {{ $labels.instance }}: group {{ $labels.group }} has at least {{ $value | humanize }} records to
-            read, and has been falling behind for half an hour. Its consumers are too slow or stuck; no
+            {{ or $labels.instance "The cluster" }}: group {{ $labels.group }} has at least {{ $value | humanize }}
+            records to read, and has been falling behind for half an hour. Its consumers are too slow or stuck; no
             transaction blocks them.
           dashboard: /d/oncelog-consumers
           runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
 
   - name: oncelog.broker
     rules:
+      - record: deployment:oncelog_partition_damaged:current
+        expr: |-
+          oncelog_partition_damaged unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_partition_damaged and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_disk_space_low:current
+        expr: |-
+          oncelog_disk_space_low unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_disk_space_low and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_disk_free_bytes:current
+        expr: |-
+          oncelog_disk_free_bytes unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_disk_free_bytes and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_disk_total_bytes:current
+        expr: |-
+          oncelog_disk_total_bytes unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_disk_total_bytes and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_disk_low_free_bytes:current
+        expr: |-
+          oncelog_disk_low_free_bytes unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_disk_low_free_bytes and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_compaction_delay_seconds:current
+        expr: |-
+          oncelog_compaction_delay_seconds unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (oncelog_compaction_delay_seconds and on (job, instance) oncelog_cluster_leader == 1)
+      - record: deployment:oncelog_compaction_failed_partitions:current
+        expr: |-
+          oncelog_compaction_failed_partitions unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_compaction_failed_partitions and on (job, instance) oncelog_cluster_leader == 1
+          )
+
       - alert: OncelogDown
         expr: up{job="oncelog"} == 0 or absent(up{job="oncelog"})
         for: 1m
@@ -300,28 +426,29 @@ groups:
           runbook_url: docs/runbooks/OncelogDown.md
 
       - alert: OncelogPartitionOffline
-        expr: last_over_time(oncelog_partition_damaged[3m]) > 0
+        expr: last_over_time(deployment:oncelog_partition_damaged:current[3m]) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: A partition's files are damaged
           description: >-
-            {{ $labels.instance }}: partition {{ $labels.partition }} of topic {{ $labels.topic }} is partly or wholly
-            unreadable. /readyz names the file and the position of the damage, and oncelog repair mends it.
+            {{ or $labels.instance "The cluster" }}: partition {{ $labels.partition }} of topic {{ $labels.topic }}
+            is partly or wholly unreadable. /readyz names the file and the position of the damage, and oncelog
+            repair mends it.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogPartitionOffline.md
 
       - alert: OncelogDiskSpaceLow
-        expr: last_over_time(oncelog_disk_space_low[3m]) > 0
+        expr: last_over_time(deployment:oncelog_disk_space_low:current[3m]) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Disk almost full, records are refused
           description: >-
-            {{ $labels.instance }} refuses new records and new topics until there is enough free disk space
-            again. Consumers can still read.
+            {{ or $labels.instance "The cluster" }} refuses new records and new topics until there is enough free
+            disk space again. Consumers can still read.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
 
@@ -346,9 +473,12 @@ groups:
       # Fires at 15 % free, or 5 percentage points above storage.low_free_bytes if that is higher.
       - alert: OncelogDiskNearlyFull
         expr: |-
-          last_over_time(oncelog_disk_free_bytes[3m]) / last_over_time(oncelog_disk_total_bytes[3m])
+          last_over_time(deployment:oncelog_disk_free_bytes:current[3m])
+          / last_over_time(deployment:oncelog_disk_total_bytes:current[3m])
           < clamp_min(
-            last_over_time(oncelog_disk_low_free_bytes[3m]) / last_over_time(oncelog_disk_total_bytes[3m]) + 0.05, 0.15
+            last_over_time(deployment:oncelog_disk_low_free_bytes:current[3m])
+            / last_over_time(deployment:oncelog_disk_total_bytes:current[3m]) + 0.05,
+            0.15
           )
         for: 5m
         labels:
@@ -356,34 +486,42 @@ groups:
         annotations:
           summary: Disk nearly full
           description: >-
-            {{ $labels.instance }}: {{ $value | humanizePercentage }} of the disk is free. Records are still
-            accepted until free space falls below storage.low_free_bytes.
+            {{ or $labels.instance "The cluster" }}: {{ $value | humanizePercentage }} of the disk is free. Records
+            are still accepted until free space falls below storage.low_free_bytes.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskNearlyFull.md
 
       - alert: OncelogSyncSlow
-        expr: instance:oncelog_fsync_duration_seconds:p99_rate5m > 0.5
+        expr: |-
+          instance:oncelog_fsync_duration_seconds:p99_rate5m > 0.5
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or histogram_quantile(0.99, sum without (instance, pod) (
+            rate(oncelog_fsync_duration_seconds_bucket[5m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )) > 0.5
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: Disk is slow to write (fsync)
           description: >-
-            {{ $labels.instance }}: the slowest 1 % of fsync calls on {{ $labels.file }} files take {{ $value
-            | humanizeDuration }} or longer. Producers with acks=all and every commit wait for fsync.
+            {{ or $labels.instance "The cluster" }}: the slowest 1 % of fsync calls on {{ $labels.file }} files take
+            {{ $value | humanizeDuration }} or longer. Producers with acks=all and every commit wait for fsync.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogSyncSlow.md
 
       - alert: OncelogCompactionBehind
-        expr: oncelog_compaction_delay_seconds > 1800 or oncelog_compaction_failed_partitions > 0
+        expr: |-
+          last_over_time(deployment:oncelog_compaction_delay_seconds:current[3m]) > 1800
+          or last_over_time(deployment:oncelog_compaction_failed_partitions:current[3m]) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: Compacted topics keep growing
           description: >-
-            {{ $labels.instance }} has been compacting the same partitions for more than half an hour, or cannot
-            compact one. Their replaced records stay on the disk.
+            {{ or $labels.instance "The cluster" }} has been compacting the same partitions for more than half an
+            hour, or cannot compact one. Their replaced records stay on the disk.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogCompactionBehind.md
 
@@ -400,32 +538,56 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
 
-  # These series exist only in cluster mode. Brokers count as one cluster if their labels differ only in instance and pod.
+  # These series exist only in cluster mode. An alert names an instance only if it is about that broker.
   - name: oncelog.cluster
     rules:
+      # A follower that is cut off from the database keeps old values.
+      - record: cluster:oncelog_cluster_standby_missing:leader
+        expr: |-
+          max without (instance, pod) (
+            oncelog_cluster_standby_missing and oncelog_cluster_leader == 1
+          )
+      - record: cluster:oncelog_cluster_checkpoint_timestamp_seconds:leader
+        expr: |-
+          max without (instance, pod) (
+            oncelog_cluster_checkpoint_timestamp_seconds > 0 and oncelog_cluster_leader == 1
+          )
+      - record: cluster:oncelog_cluster_journal_used:leader
+        expr: |-
+          max without (instance, pod) (
+            oncelog_cluster_journal_bytes / (oncelog_disk_total_bytes > 0) and oncelog_cluster_leader == 1
+          )
+      - record: cluster:oncelog_cluster_processes:count
+        expr: count without (instance, pod) (oncelog_cluster_leader)
+      # Processes that share a node id count only after 15 minutes, because a single broker may be replaced that way.
+      - record: cluster:oncelog_cluster_brokers:count
+        expr: |-
+          max without (instance, pod) (oncelog_cluster_members) > 1
+          or min_over_time(cluster:oncelog_cluster_processes:count[15m])
+
       - alert: OncelogClusterNoLeader
-        expr: oncelog_cluster_leader == 0 unless ignoring (instance, pod) oncelog_cluster_leader == 1
+        expr: max without (instance, pod) (oncelog_cluster_leader) == 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Cluster has no leader
           description: >-
-            {{ $labels.instance }} does not lead, and no other broker of its cluster does, so no client is
-            served. Most likely the database or the bucket cannot be used. /readyz says why.
+            No broker of the cluster leads, so no client is served. Most likely the database or the bucket cannot be
+            used. /readyz says why.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterNoLeader.md
 
       - alert: OncelogClusterHalted
-        expr: oncelog_cluster_halted == 1
+        expr: max without (instance, pod) (oncelog_cluster_halted) == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Cluster is halted and needs a restore
           description: >-
-            {{ $labels.instance }}: the database has lost confirmed data, or a restore was not finished. No
-            client is served until "oncelog cluster restore" has run.
+            The database has lost confirmed data, or a restore was not finished. No client is served until "oncelog
+            cluster restore" has run.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterHalted.md
 
@@ -454,6 +616,7 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterGroupsResent.md
 
+      # A rolling upgrade of three brokers moves the lead three times at most.
       - alert: OncelogClusterLeaderChanges
         expr: changes(cluster:oncelog_start_time_seconds:leader[30m]) > 3
         for: 1m
@@ -467,35 +630,82 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterLeaderChanges.md
 
+      # A cluster that has had one broker for six hours is taken to be meant that way.
+      - alert: OncelogClusterNoWarmFollower
+        expr: |-
+          sum without (instance, pod) (oncelog_cluster_warm) == 0
+          and max_over_time(cluster:oncelog_cluster_brokers:count[6h]) > 1
+          and last_over_time(cluster:oncelog_start_time_seconds:leader[3m])
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No follower can take over at once
+          description: >-
+            The cluster has or recently had several brokers, and none of its followers is up to date and warm. If the
+            leader fails, clients wait until a broker has started and downloaded what it needs.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+
+      - alert: OncelogClusterFollowerNotWarm
+        expr: |-
+          oncelog_cluster_warm == 0 and oncelog_cluster_leader == 0
+          and ignoring (instance, pod) last_over_time(cluster:oncelog_start_time_seconds:leader[3m])
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A follower does not catch up
+          description: >-
+            {{ $labels.instance }} is running, but has not been up to date and warm for 15 minutes, so the cluster
+            has one broker less to fall back on. /readyz on the same port says why.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterFollowerNotWarm.md
+
+      - alert: OncelogClusterLeaderUnreachable
+        expr: oncelog_cluster_leader_unreachable == 1 and ignoring (instance, pod) oncelog_cluster_leader == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A follower cannot reach the leader
+          description: >-
+            {{ $labels.instance }} cannot forward requests to the leader, so clients that ask it get no answer and
+            must try another broker. /readyz on the same port names the address and the error.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterLeaderUnreachable.md
+
       - alert: OncelogClusterConfirmsSlow
         expr: |-
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(oncelog_cluster_confirm_duration_seconds_bucket[5m])))
-          > 0.25
+          histogram_quantile(
+            0.99, sum without (instance, pod) (rate(oncelog_cluster_confirm_duration_seconds_bucket[5m]))
+          ) > 0.25
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: The database is slow to commit
           description: >-
-            {{ $labels.instance }}: the slowest 1 % of the database's commits take {{ $value | humanizeDuration
-            }} or longer. Producers with acks=all and every transaction wait for them.
+            The slowest 1 % of the database's commits take {{ $value | humanizeDuration }} or longer. Producers with
+            acks=all and every transaction wait for them.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
 
       - alert: OncelogClusterNoStandby
-        expr: oncelog_cluster_standby_missing == 1
+        expr: last_over_time(cluster:oncelog_cluster_standby_missing:leader[3m]) == 1
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: The database has no synchronous standby
           description: >-
-            {{ $labels.instance }}: the database confirms commits that only its own machine has. Losing that
-            machine loses the acknowledged records since the last checkpoint.
+            The database confirms commits that only its own machine has. Losing that machine loses the acknowledged
+            records since the last checkpoint.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterNoStandby.md
 
-      # Each operation counts alone, because keys that may not upload can still list.
+      # Each operation counts alone, because keys that may not upload can still list. So does each broker, with its own
+      # keys and network.
       - alert: OncelogClusterBucketFailing
         expr: |-
           sum by (job, instance, operation) (rate(oncelog_cluster_bucket_requests_total{result="failed"}[5m]))
@@ -509,38 +719,35 @@ groups:
           summary: Calls to the bucket fail
           description: >-
             {{ $labels.instance }}: {{ $value | humanizePercentage }} of the {{ $labels.operation }} calls to
-            the bucket fail. The journal grows without checkpoints, and records that are not in the cache cannot
-            be read.
+            the bucket fail. While it leads, the journal grows without checkpoints, and records that are not in the
+            cache cannot be read.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
 
       # Checkpoints keep the journal below two thirds of its limit, which is exported as the size of the disk.
       - alert: OncelogClusterJournalFilling
-        expr: oncelog_cluster_journal_bytes / oncelog_disk_total_bytes > 0.75 and oncelog_disk_total_bytes > 0
+        expr: last_over_time(cluster:oncelog_cluster_journal_used:leader[3m]) > 0.75
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: The journal is close to its limit
           description: >-
-            {{ $labels.instance }}: the journal in the database takes {{ $value | humanizePercentage }} of
-            cluster.journal_bytes. Shortly before 100 % the broker refuses records.
+            The journal in the database takes {{ $value | humanizePercentage }} of cluster.journal_bytes. Shortly
+            before 100 % the broker refuses records.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
 
       # An idle cluster takes a checkpoint only once an hour.
       - alert: OncelogClusterCheckpointOld
-        expr: |-
-          time() - oncelog_cluster_checkpoint_timestamp_seconds > 4200
-          and oncelog_cluster_checkpoint_timestamp_seconds > 0
-          and oncelog_cluster_leader == 1
+        expr: time() - last_over_time(cluster:oncelog_cluster_checkpoint_timestamp_seconds:leader[3m]) > 4200
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: The newest checkpoint is old
           description: >-
-            {{ $labels.instance }}: the newest checkpoint in the bucket is {{ $value | humanizeDuration }} old.
-            Only the database has the records since then.
+            The newest checkpoint in the bucket is {{ $value | humanizeDuration }} old. Only the database has the
+            records since then.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md

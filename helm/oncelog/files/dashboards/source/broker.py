@@ -37,6 +37,8 @@ UNTIL_REFUSED = (
     f"unless {FREE} > max_over_time({FREE}[1h] offset 15m) "
     f"or {DAY} * (oncelog_disk_total_bytes{{@}} > bool 0)"
 )
+# The forecast outlasts a leader that has died by its window.
+WAS_IN_CLUSTER = "last_over_time(oncelog_cluster_leader{@}[15m])"
 
 
 HEALTH = [
@@ -51,7 +53,7 @@ HEALTH = [
     ),
     stat(
         "Uptime",
-        "Time since the broker last started; of several brokers, the shortest.",
+        "Time since the broker last started, or took the lead of its cluster; of several, the shortest.",
         "min(time() - oncelog_start_time_seconds{@})",
         unit="s",
         spark=False,
@@ -61,14 +63,14 @@ HEALTH = [
         "Partitions offline",
         "Partitions that are partly or wholly unreadable because their files are damaged. /readyz names each file "
         "and the position of the damage.",
-        "sum(oncelog_partitions_offline{@})",
+        "sum(once(oncelog_partitions_offline{@}))",
         at=steps((1, RED)),
         spark=False,
         width=3,
     ),
     stat(
         "Disk free",
-        "Free share of the disk; of several brokers, the fullest disk.",
+        "Free share of the disk, or of a cluster's journal; of several, the fullest.",
         "min(oncelog_disk_free_bytes{@} / oncelog_disk_total_bytes{@})",
         unit="percentunit",
         at=steps((0.05, YELLOW), (0.15, GREEN), base=RED),
@@ -92,7 +94,7 @@ HEALTH = [
     ),
     stat(
         "Requests",
-        "Requests per second, all types together.",
+        "Requests per second, all types together. In a cluster, those that the leader has served.",
         f"sum(rate({REQUESTS}{{@}}[~]))",
         unit="reqps",
         width=3,
@@ -147,7 +149,7 @@ TRAFFIC = [
     series(
         "Topics and partitions",
         "Number of topics, and of their partitions.",
-        [("sum(oncelog_topics{@})", "topics"), ("sum(oncelog_partitions{@})", "partitions")],
+        [("sum(once(oncelog_topics{@}))", "topics"), ("sum(once(oncelog_partitions{@}))", "partitions")],
         width=8,
     ),
     series(
@@ -293,7 +295,7 @@ STORAGE = [
         "Forecast: when free disk space reaches the level below which the broker refuses records, if it keeps falling "
         "as in the last half hour. One day means a day or more, or that free space is not falling. There is no "
         "forecast in cluster mode.",
-        [(f"min by (instance) (({UNTIL_REFUSED}) unless oncelog_cluster_leader{{@}})", "{{instance}}")],
+        [(f"min by (instance) (({UNTIL_REFUSED}) unless {WAS_IN_CLUSTER})", "{{instance}}")],
         unit="s",
         width=6,
         at=steps((3600, YELLOW), (4 * 3600, GREEN), base=RED),
@@ -372,7 +374,7 @@ STORAGE = [
         "Failed compactions",
         "Partitions whose last compaction failed, for example on a full disk or a damaged segment. They are served as "
         "before and keep growing. The broker's log has the reason.",
-        "sum(oncelog_compaction_failed_partitions{@})",
+        "sum(once(oncelog_compaction_failed_partitions{@}))",
         at=steps((1, YELLOW)),
         spark=False,
         width=6,
@@ -403,7 +405,7 @@ STORAGE = [
     stat(
         "Unverified bytes",
         "Bytes of partition logs that recovery would have to verify if the broker crashed now.",
-        "sum(oncelog_checkpoint_debt_bytes{@})",
+        "sum(once(oncelog_checkpoint_debt_bytes{@}))",
         unit="bytes",
         width=6,
     ),
@@ -418,7 +420,7 @@ STORAGE = [
     ),
     stat(
         "Last startup duration",
-        "Time from starting the process until clients could connect.",
+        "Time from starting the process, or from taking the lead of a cluster, until clients were served.",
         "max(oncelog_start_duration_seconds{@})",
         unit="s",
         at=steps((10, YELLOW), (30, RED)),
@@ -518,20 +520,112 @@ MACHINE = [
 
 CONFIRMS = "oncelog_cluster_confirm_duration_seconds"
 BUCKET_CALLS = "oncelog_cluster_bucket_requests_total"
+LEADS = "oncelog_cluster_leader{@} == 1"
 
 
 def cluster_rate(name: str, legend: str) -> tuple[str, str]:
     return f"sum(rate(oncelog_cluster_{name}{{@}}[~]))", legend
 
 
-CLUSTER = [
+def of_leader(name: str) -> str:
+    """One series for each cluster. A follower that is cut off from the database keeps old values."""
+    return f"max without (instance, pod) (oncelog_cluster_{name}{{@}} and {LEADS})"
+
+
+def in_role(role: str, condition: str) -> str:
+    return f'label_replace(oncelog_cluster_node_id{{@}} and {condition}, "role", "{role}", "", "")'
+
+
+# A broker has the first role that fits.
+ROLES = " or on (job, instance) ".join(
+    [
+        in_role("leader", LEADS),
+        in_role("follower, cannot reach the leader", "oncelog_cluster_leader_unreachable{@} == 1"),
+        in_role("follower, warm", "oncelog_cluster_warm{@} == 1"),
+        in_role("not warm", "oncelog_cluster_warm{@} == 0"),
+    ]
+)
+
+MEMBERS = [
     stat(
-        "Leaders",
-        "Brokers that lead and reach the database, which must be one for each cluster, and the announced node ids.",
-        [("sum(oncelog_cluster_leader{@})", "leaders"), ("max(oncelog_cluster_members{@})", "members")],
+        "Has a leader",
+        "Whether each selected cluster has a broker that leads and reaches the database.",
+        "min(max without (instance, pod) (oncelog_cluster_leader{@}))",
         at=steps((1, GREEN), base=RED),
+        mappings=yes_or_no(yes=GREEN, no=RED),
         spark=False,
     ),
+    stat(
+        "Members",
+        "Node ids that the leader has seen within five seconds; all selected clusters together.",
+        f"sum({of_leader('members')})",
+        spark=False,
+    ),
+    stat(
+        "Warm followers",
+        "Followers that are up to date and could take over without a download; of several clusters, the fewest.",
+        "min(sum without (instance, pod) (oncelog_cluster_warm{@}))",
+        at=steps((1, GREEN), base=YELLOW),
+        spark=False,
+    ),
+    stat(
+        "Follower lag",
+        "Age of the newest commit when the slowest follower read it; 0 without a follower.",
+        "max(oncelog_cluster_follower_lag_seconds{@})",
+        unit="s",
+        spark=False,
+    ),
+    stat(
+        "Format",
+        "The format in which the cluster stores its data; of several clusters, the oldest. `oncelog cluster upgrade` "
+        "raises it.",
+        f"min({of_leader('format')})",
+        spark=False,
+    ),
+    stat(
+        "Refused tunnels",
+        "Connections to cluster.bind in the range shown that did not come from a member.",
+        "sum(increase(oncelog_cluster_refused_tunnels_total{@}[$__range]))",
+        at=steps((1, YELLOW)),
+        spark=False,
+        decimals=0,
+    ),
+    table(
+        "Members and roles",
+        "Each broker that Prometheus reaches. One that is not warm is starting, behind, or cut off from the database.",
+        [f"({ROLES}) * on (job, instance) group_left (version) oncelog_build_info{{@}}"],
+        hidden=["job"],
+        named={"Value": "node id"},
+    ),
+    series(
+        "Who leads",
+        "1 while a broker leads and reaches the database. A gap is a time without a leader.",
+        [("max by (instance) (oncelog_cluster_leader{@})", "{{instance}}")],
+    ),
+    series(
+        "Lag of each follower",
+        "Age of the newest commit when the follower read it, by its own clock. It stands still while the follower "
+        "reads nothing.",
+        [
+            (
+                "max by (instance) (oncelog_cluster_follower_lag_seconds{@} and oncelog_cluster_leader{@} == 0)",
+                "{{instance}}",
+            )
+        ],
+        unit="s",
+    ),
+    series(
+        "Requests to followers",
+        "Kafka requests per second that a follower has answered itself, redirected to the leader, forwarded to it, or "
+        "failed to forward.",
+        [("sum by (result) (rate(oncelog_cluster_follower_requests_total{@}[~]))", "{{result}}")],
+        unit="reqps",
+    ),
+]
+
+CHECKPOINT_AGE = f"max(time() - ({of_leader('checkpoint_timestamp_seconds')} > 0))"
+
+BACK_ENDS = [
     stat(
         "Halted",
         "Whether the cluster serves nobody until `oncelog cluster restore` has run.",
@@ -539,29 +633,25 @@ CLUSTER = [
         at=steps((1, RED)),
         mappings=yes_or_no(yes=RED, no=GREEN),
         spark=False,
+        width=6,
     ),
     stat(
         "Standby missing",
         "Whether the database lacks the synchronous standby that cluster.database_replication asks for.",
-        "max(oncelog_cluster_standby_missing{@})",
+        f"max({of_leader('standby_missing')})",
         at=steps((1, RED)),
         mappings=yes_or_no(yes=RED, no=GREEN),
         spark=False,
+        width=6,
     ),
     stat(
         "Checkpoint age",
         "The bucket alone has everything up to then. An idle cluster takes a checkpoint only once an hour.",
-        "max(time() - (oncelog_cluster_checkpoint_timestamp_seconds{@} > 0))",
+        CHECKPOINT_AGE,
         unit="s",
         at=steps((4200, RED)),
         spark=False,
-    ),
-    stat(
-        "Follower lag",
-        "Age of the newest commit that a follower has read; 0 without a follower.",
-        "max(oncelog_cluster_follower_lag_seconds{@})",
-        unit="s",
-        spark=False,
+        width=6,
     ),
     stat(
         "Lost objects",
@@ -569,6 +659,7 @@ CLUSTER = [
         "sum(increase(oncelog_cluster_lost_pieces_total{@}[$__range]))",
         at=steps((1, RED)),
         spark=False,
+        width=6,
         decimals=0,
     ),
     series(
@@ -591,17 +682,28 @@ CLUSTER = [
         width=8,
     ),
     series(
-        "Journal and cache",
-        "The journal in the database, the size shortly before which records are refused (cluster.journal_bytes), and "
-        "the cache on the local disk.",
+        "Journal",
+        "The journal in the database, and the size shortly before which records are refused (cluster.journal_bytes).",
         [
-            ("max(oncelog_cluster_journal_bytes{@})", "journal"),
-            ("max(oncelog_disk_total_bytes{@} and oncelog_cluster_leader{@})", "journal limit"),
-            ("max(oncelog_cluster_cache_bytes{@})", "cache"),
+            (f"max by (instance) (oncelog_cluster_journal_bytes{{@}} and {LEADS})", "{{instance}}"),
+            (f"max by (instance) (oncelog_disk_total_bytes{{@}} and {LEADS})", "{{instance}} limit"),
         ],
         unit="bytes",
         width=8,
-        dashed=["journal limit"],
+    ),
+    series(
+        "Time since the last checkpoint",
+        "It falls with each checkpoint, which lets the journal be trimmed. Of several clusters, the longest.",
+        [(CHECKPOINT_AGE, "age")],
+        unit="s",
+        width=8,
+    ),
+    series(
+        "Cache",
+        "The cache on each broker's local disk. A restart empties it.",
+        [("max by (instance) (oncelog_cluster_cache_bytes{@})", "{{instance}}")],
+        unit="bytes",
+        width=8,
     ),
     series(
         "Database and bucket traffic",
@@ -623,28 +725,29 @@ CLUSTER = [
             cluster_rate("cache_misses_total", "cache misses"),
         ],
         unit="ops",
-        width=8,
+        width=12,
     ),
     series(
         "Bucket size",
         "The newest checkpoint's files (live), and all objects (stored), which include cluster.history_ms of history. "
-        "The second is measured every ten minutes.",
-        [("max by (state) (oncelog_cluster_bucket_bytes{@})", "{{state}}")],
+        "A leader measures the first at each checkpoint, and the second every ten minutes.",
+        [("sum by (state) (once(oncelog_cluster_bucket_bytes{@}) > 0)", "{{state}}")],
         unit="bytes",
-        width=8,
+        width=12,
     ),
 ]
 
 DASHBOARD = dashboard(
     "broker",
-    "One broker: traffic, requests, disk and process.",
+    "Brokers and clusters: traffic, requests, storage, processes and members.",
     [
         ("Health", HEALTH),
         ("Traffic", TRAFFIC),
         ("Requests", REQUEST),
         ("Storage", STORAGE),
         ("Process", MACHINE),
-        ("Cluster (empty on a single node)", CLUSTER),
+        ("Cluster: members (empty on a single node)", MEMBERS),
+        ("Cluster: journal, checkpoints and cache (empty on a single node)", BACK_ENDS),
     ],
     more=[TOPIC],
 )

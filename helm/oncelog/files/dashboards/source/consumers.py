@@ -6,35 +6,34 @@ LAG = "oncelog_group_lag_records"
 STABLE, WATERMARK = 'to="last_stable_offset"', 'to="watermark"'
 REQUESTS = "oncelog_requests_total"
 SELECTED = '@,group=~"$group"'
+TO_STABLE, TO_WATERMARK = (f"once({LAG}{{{SELECTED},{to}}})" for to in (STABLE, WATERMARK))
 
 
 def held_back(by=""):
-    return (
-        f"clamp_min(sum{by} ({LAG}{{{SELECTED},{WATERMARK}}}) - sum{by} ({LAG}{{{SELECTED},{STABLE}}}), 0)"
-    )
+    return f"clamp_min(sum{by} ({TO_WATERMARK}) - sum{by} ({TO_STABLE}), 0)"
 
 
 GLANCE = [
     stat(
         "Active groups",
         "Consumer groups that have members.",
-        'sum(oncelog_groups{@,state=~"stable|preparing_rebalance|completing_rebalance"})',
+        'sum(once(oncelog_groups{@,state=~"stable|preparing_rebalance|completing_rebalance"}))',
     ),
     stat(
         "Members",
         "Members of all consumer groups.",
-        "sum(oncelog_group_members{@})",
+        "sum(once(oncelog_group_members{@}))",
     ),
     stat(
         "Rebalancing groups",
         "Groups that are distributing their partitions at this moment. Their members may not read meanwhile.",
-        'sum(oncelog_groups{@,state=~"preparing_rebalance|completing_rebalance"})',
+        'sum(once(oncelog_groups{@,state=~"preparing_rebalance|completing_rebalance"}))',
         at=steps((1, YELLOW)),
     ),
     stat(
         "Largest lag",
         "Records that the slowest group has still to read, without those that open transactions block.",
-        f"max(sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))",
+        f"max(sum by (group) ({TO_STABLE}))",
     ),
     stat(
         "Blocked by transactions",
@@ -56,13 +55,13 @@ BEHIND = [
         "Records that a read_committed consumer could read and has not read yet: the lag that the group itself "
         "causes. Commit and abort markers count as records, so a group that has read everything may show 1 per "
         "partition for a moment. The top ten groups.",
-        [(f"topk(10, sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))", "{{group}}")],
+        [(f"topk(10, sum by (group) ({TO_STABLE}))", "{{group}}")],
         width=8,
     ),
     series(
         "Lag to the end of the log",
         "All records that the group has not read yet, including those that open transactions block. The top ten groups.",
-        [(f"topk(10, sum by (group) ({LAG}{{{SELECTED},{WATERMARK}}}))", "{{group}}")],
+        [(f"topk(10, sum by (group) ({TO_WATERMARK}))", "{{group}}")],
         width=8,
     ),
     series(
@@ -75,7 +74,7 @@ BEHIND = [
     bars(
         "Groups with the largest lag",
         "Records that each group could read now and has not read yet. The top ten groups.",
-        (f"topk(10, sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))", "{{group}}"),
+        (f"topk(10, sum by (group) ({TO_STABLE}))", "{{group}}"),
     ),
     series(
         "Offset commits",
@@ -88,7 +87,7 @@ BEHIND = [
     series(
         "Offsets in open transactions",
         "Offsets committed in a transaction that is still open. They take effect when it commits.",
-        [("sum(oncelog_pending_transactional_offset_commits{@})", "offsets")],
+        [("sum(once(oncelog_pending_transactional_offset_commits{@}))", "offsets")],
         width=6,
     ),
 ]
@@ -97,7 +96,7 @@ GROUPS = [
     series(
         "Groups by state",
         "empty: the group has committed offsets, but no members.",
-        [("sum by (state) (oncelog_groups{@})", "{{state}}")],
+        [("sum by (state) (once(oncelog_groups{@}))", "{{state}}")],
         width=6,
         stack=True,
     ),
@@ -120,7 +119,7 @@ GROUPS = [
         "Groups that have committed offsets but have no members, and have committed nothing in the last ten minutes: "
         "their application is stopped, or they are abandoned. Their lag raises no alert.",
         [
-            (f'sum(oncelog_group_active{{{SELECTED},group!="(other)"}} == bool 0) or vector(0)', "not active"),
+            (f'sum(once(oncelog_group_active{{{SELECTED},group!="(other)"}}) == bool 0) or vector(0)', "not active"),
         ],
         width=6,
     ),
@@ -170,7 +169,7 @@ READING = [
     series(
         "Fetch sessions",
         "Consumers whose fetch requests only name the partitions that changed (KIP-227).",
-        [("sum(oncelog_fetch_sessions{@})", "sessions")],
+        [("sum(once(oncelog_fetch_sessions{@}))", "sessions")],
         width=8,
     ),
     series(

@@ -1,7 +1,11 @@
 """Builds and lays out Grafana dashboards in the classic JSON model.
 
-In a query, `@` expands to the job and instance matchers, and `[~]` to `[$__rate_interval]`.
+In a query, `@` expands to the job and instance matchers, `[~]` to `[$__rate_interval]`, and `once(METRIC{…})` to that
+gauge with one series for each cluster. Sum a gauge of the broker's state only that way: brokers are scraped at different
+moments, so after a take-over Prometheus briefly has it from both the old leader and the new one.
 """
+
+import re
 
 PREFIX = "oncelog-"
 SCHEMA_VERSION = 39
@@ -10,14 +14,17 @@ MATCHERS = 'job=~"$job",instance=~"$instance"'
 COLUMNS = 24
 
 GREEN, YELLOW, RED, BLUE, PLAIN = "green", "yellow", "red", "blue", "text"
-# A follower is never ready, which is no problem while its cluster has a leader.
+# A follower that is not ready keeps no client from being served while its cluster has a leader.
 READY = (
     "min(oncelog_ready{@} unless "
     "(oncelog_cluster_leader{@} == 0 and ignoring (instance, pod) oncelog_cluster_leader{@} == 1))"
 )
+IN_CLUSTER = "on (job, instance) oncelog_cluster_leader{@}"
+ONCE = rf"(max without (instance, pod) (\1 and {IN_CLUSTER}) or \1 unless {IN_CLUSTER})"
 
 
 def promql(short):
+    short = re.sub(r"once\((\w+\{[^}]*\})\)", ONCE, short)
     return short.replace("@", MATCHERS).replace("[~]", "[$__rate_interval]")
 
 
@@ -334,8 +341,8 @@ def annotation(name, query, color, title, by_value=False):
 
 def annotations():
     return [
-        annotation("Starts", "oncelog_start_time_seconds{@} * 1000", BLUE, "Broker started", by_value=True),
-        annotation("Operators", "changes(oncelog_operator_actions_total{@}[~]) > 0", RED, "Operator: {{action}}"),
+        annotation("Starts", "oncelog_start_time_seconds{@} * 1000", BLUE, "Started or took the lead", by_value=True),
+        annotation("Operators", "increase(oncelog_operator_actions_total{@}[~]) > 0", RED, "Operator: {{action}}"),
     ]
 
 

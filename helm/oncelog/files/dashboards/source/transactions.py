@@ -28,7 +28,7 @@ HEALTHY = [
         "Open transactions",
         "Transactions that have started and are neither committed nor aborted yet. A steady number is normal, one "
         "that only grows is not.",
-        'sum(oncelog_transactions{@,state="ongoing"})',
+        'sum(once(oncelog_transactions{@,state="ongoing"}))',
     ),
     stat(
         "Oldest open transaction",
@@ -43,12 +43,12 @@ HEALTHY = [
         "Blocked partitions",
         "Partitions whose newest records cannot be read with read_committed yet, because a transaction is open "
         "there.",
-        "sum(oncelog_partitions_held_back{@})",
+        "sum(once(oncelog_partitions_held_back{@}))",
     ),
     stat(
         "Pending markers",
         "Markers of committed or aborted transactions that are not written yet. A few for a moment are normal.",
-        "sum(oncelog_transaction_markers_pending{@})",
+        "sum(once(oncelog_transaction_markers_pending{@}))",
         at=steps((100, YELLOW), (1000, RED)),
     ),
     stat(
@@ -121,8 +121,8 @@ HOLDING = [
         "Overdue: partitions with a transaction that is open for longer than any timeout allows. The broker should "
         "have aborted it; a single one needs attention.",
         [
-            ("sum(oncelog_partitions_held_back{@})", "blocked"),
-            ("sum(oncelog_partitions_with_late_transactions{@})", "overdue"),
+            ("sum(once(oncelog_partitions_held_back{@}))", "blocked"),
+            ("sum(once(oncelog_partitions_with_late_transactions{@}))", "overdue"),
         ],
         width=8,
     ),
@@ -192,7 +192,7 @@ COMMITTING = [
     series(
         "Pending markers over time",
         "Markers of committed or aborted transactions that are not written yet.",
-        [("sum(oncelog_transaction_markers_pending{@})", "waiting")],
+        [("sum(once(oncelog_transaction_markers_pending{@}))", "waiting")],
         width=6,
     ),
     series(
@@ -223,7 +223,7 @@ OUTCOMES = [
     series(
         "Transactional ids by state",
         "Many in prepare_commit or prepare_abort mean that markers cannot be written.",
-        [("sum by (state) (oncelog_transactions{@})", "{{state}}")],
+        [("sum by (state) (once(oncelog_transactions{@}))", "{{state}}")],
         width=8,
         stack=True,
     ),
@@ -311,7 +311,7 @@ ZOMBIES = [
     stat(
         "Producer epochs near exhaustion",
         "Transactional ids with fewer than 1000 producer epochs left. They get a new producer id by themselves.",
-        "sum(oncelog_producer_epochs_near_exhaustion{@})",
+        "sum(once(oncelog_producer_epochs_near_exhaustion{@}))",
         width=6,
         at=steps((1, YELLOW)),
     ),
@@ -319,13 +319,13 @@ ZOMBIES = [
         "Producers",
         "Producers whose sequence numbers partitions keep, counted once in each partition. Steady growth means that "
         "applications keep creating new producers.",
-        "sum(oncelog_producer_ids{@})",
+        "sum(once(oncelog_producer_ids{@}))",
         width=6,
     ),
     stat(
         "Transactional ids",
         "Ids that the broker knows. Unused ones are forgotten after transactions.id_expiration_ms.",
-        "sum(oncelog_transactional_ids{@})",
+        "sum(once(oncelog_transactional_ids{@}))",
         width=6,
     ),
 ]
@@ -350,13 +350,13 @@ CONSUMERS = [
         "Lag of consumer groups",
         "Records that groups have not read yet. last_stable_offset: only those that can be read with "
         "read_committed. watermark: all. The difference is blocked by open transactions.",
-        [('sum by (to) (oncelog_group_lag_records{@})', "to {{to}}")],
+        [('sum by (to) (once(oncelog_group_lag_records{@}))', "to {{to}}")],
         width=6,
     ),
     series(
         "Offsets in open transactions",
         "Offsets committed in a transaction that is still open. They take effect when it commits.",
-        [("sum(oncelog_pending_transactional_offset_commits{@})", "offsets")],
+        [("sum(once(oncelog_pending_transactional_offset_commits{@}))", "offsets")],
         width=6,
     ),
 ]
@@ -373,7 +373,7 @@ COORDINATOR = [
     ),
     stat(
         "Last startup duration",
-        "Time from starting the process until clients could connect.",
+        "Time from starting the process, or from taking the lead of a cluster, until clients were served.",
         "max(oncelog_start_duration_seconds{@})",
         unit="s",
         at=steps((10, YELLOW), (30, RED)),

@@ -1,0 +1,166 @@
+"""Follows panels and alerts in a real Prometheus while the lead of three brokers moves."""
+
+import contextlib
+import pathlib
+import subprocess
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import boards
+import load
+import scale
+from broker import Broker, Prometheus, until
+from checks import CheckFailed
+from database import Database
+from launch import ENVIRONMENT, Process
+
+FACTOR = 6
+RATE = "10s"
+TIMEOUT_S = 120
+STALLED = "OncelogReadCommittedStalled"
+# `oncelog demo` aborts and fences on purpose, a killed broker is down, and other processes use the disk.
+ALSO = {"OncelogDown", "OncelogTimeoutAborts", "OncelogAbortRatioHigh", "OncelogFencingStorm"}
+ALSO |= {"OncelogFencingPersistent", "OncelogDiskNearlyFull", "OncelogSyncSlow", "OncelogClusterConfirmsSlow"}
+
+
+@contextlib.contextmanager
+def three_brokers(program: str, folder: pathlib.Path) -> Iterator[list[Broker]]:
+    """The first one leads."""
+    with contextlib.ExitStack() as stack:
+        database = stack.enter_context(Database(folder / "postgres.log"))
+        # A busy machine must not cause take-overs of its own.
+        settings = [*database.settings(folder / "bucket"), "cluster.lease_ms=5000"]
+        settings += ["cluster.checkpoint_interval_ms=5000", "cluster.cache_bytes=536870912"]
+        yield [
+            stack.enter_context(Broker([program], folder / f"node-{node}", [*settings, f"cluster.node_id={node}"]))
+            for node in (1, 2, 3)
+        ]
+
+
+class Screen:
+    """What the dashboards show, with all brokers selected."""
+
+    def __init__(self, prometheus: Prometheus) -> None:
+        self.prometheus = prometheus
+        self.queries = {
+            panel["title"]: boards.filled(panel["targets"][0]["expr"], rate_interval=RATE)
+            for _, board in boards.dashboards()
+            for panel, _ in boards.queries(board)
+        }
+
+    def ask(self, query: str) -> list[dict[str, Any]]:
+        return list(self.prometheus.ask("query", query=query)["result"])
+
+    def value(self, title: str) -> float | None:
+        return next((float(each["value"][1]) for each in self.ask(self.queries[title])), None)
+
+    def history(self, query: str, since: float) -> list[float]:
+        found = self.prometheus.ask("query_range", query=query, start=since, end=time.time(), step=0.1)["result"]
+        return [float(value) for series in found for _, value in series["values"]]
+
+    def roles(self) -> dict[str, str]:
+        rows = [row["metric"] for row in self.ask(self.queries["Members and roles"])]
+        return {row["instance"]: row["role"] for row in rows}
+
+    def settles(self, members: list[Broker], topics: int, former: Broker | None = None) -> Broker:
+        """Waits until the panels show these members with a new leader at work, and returns it."""
+        seen: dict[str, object] = {}
+        wanted = {
+            "Ready": 1,
+            "Has a leader": 1,
+            "Members": len(members),
+            "Warm followers": len(members) - 1,
+            "Topics and partitions": topics,
+            "roles": [*["follower, warm"] * (len(members) - 1), "leader"],
+            "commits": True,
+        }
+
+        def leader() -> Broker | None:
+            roles = self.roles()
+            found = next((each for each in members if roles.get(each.admin_address) == "leader"), None)
+            own = f'instance="{found and found.admin_address}",outcome="commit"'
+            commits = self.ask(f"rate(oncelog_transactions_completed_total{{{own}}}[{RATE}]) > 0")
+            seen.update({title: self.value(title) for title in wanted if title in self.queries})
+            seen.update(roles=sorted(roles.values()), commits=bool(commits))
+            return found if seen == wanted and found is not former else None
+
+        try:
+            found = until("the panels settle", leader, TIMEOUT_S)
+        except TimeoutError:
+            raise CheckFailed(f"the panels show {seen}, and not {wanted}") from None
+        assert found
+        return found
+
+    def empty(self) -> list[str]:
+        """The panels with a query that has no result at this moment."""
+        return [
+            panel["title"]
+            for _, board in boards.dashboards()
+            for panel, target in boards.queries(board)
+            if not self.ask(boards.filled(target["expr"], rate_interval=RATE))
+        ]
+
+
+def passed(what: str, wrong: object = None) -> None:
+    if wrong:
+        raise CheckFailed(f"{what}: {wrong}")
+    print(f"passed  {what}", flush=True)
+
+
+def follow(program: str, members: list[Broker], screen: Screen) -> None:
+    until("the demo commits", lambda: (screen.value("Commit ratio") or 0) > 0, TIMEOUT_S)
+    load.make_topic(members[1].address, "forgotten")
+    hanging = load.producer(members[1].address, "forgetful", 900_000)
+    hanging.begin_transaction()
+    load.write(hanging, "forgotten", 1)
+    stalled = f'ALERTS{{alertname="{STALLED}",alertstate="firing",topic="forgotten"}}'
+    until(f"{STALLED} fires", lambda: screen.ask(stalled), TIMEOUT_S)
+    # The single node has no topics.
+    topics, since = sum(not name.startswith("__") for name in hanging.list_topics(timeout=30).topics), time.time()
+
+    def shows(what: str, running: list[Broker], former: Broker | None) -> Broker:
+        leader = screen.settles(running, topics, former)
+        with contextlib.suppress(TimeoutError):
+            until("every panel has data", lambda: not screen.empty(), TIMEOUT_S / 2)
+        passed(f"{what}: the panels show the members, their roles and the load, and none is empty", screen.empty())
+        return leader
+
+    first = shows("three brokers", members, None)
+    first.kill()
+    second = shows("the leader was killed", [each for each in members if each is not first], first)
+    first.start()
+    shows("it has come back", members, None)
+    command = [program, "cluster", "handover", "--admin", first.admin_address]
+    subprocess.run(command, env=ENVIRONMENT, check=True, timeout=TIMEOUT_S, stdout=subprocess.DEVNULL)
+    shows("the leader has handed over", members, second)
+
+    counts = set(screen.history(screen.queries["Topics and partitions"], since))
+    passed("no topic was ever counted twice", counts - {0, topics})
+    firing = screen.history(f"count({stalled}) or vector(0)", since)
+    passed(f"{STALLED} fired without a break, and once", set(firing) - {1})
+    passed("it kept its labels", screen.ask(f"count(count_over_time({stalled}[1h])) != 1"))
+    hanging.commit_transaction(TIMEOUT_S)
+    until(f"{STALLED} clears", lambda: not screen.ask(stalled), TIMEOUT_S)
+    passed("it cleared when the transaction committed")
+    fired = {each["metric"]["alertname"] for each in screen.ask('count_over_time(ALERTS{alertstate="firing"}[1h])')}
+    passed("no alert fired without a cause", fired - ALSO - {STALLED})
+
+
+def play(program: str, folder: pathlib.Path) -> int:
+    """Returns the number of failures. A single node with the cluster's labels shares the Prometheus."""
+    folder.mkdir()
+    rules = folder / "rules.yml"
+    rules.write_text(scale.scaled((boards.ROOT / "alerts" / "oncelog.rules.yml").read_text(), FACTOR, thresholds=True))
+    with (
+        Broker([program], folder / "single") as single,
+        three_brokers(program, folder) as members,
+        Prometheus(folder / "prometheus", [each.admin_address for each in (single, *members)], rules) as prometheus,
+        Process([program, "demo", "--seconds", "800", "--bootstrap", members[1].address], folder / "demo.log"),
+    ):
+        try:
+            follow(program, members, Screen(prometheus))
+        except (CheckFailed, TimeoutError) as error:
+            print(f"FAILED  {error}", flush=True)
+            return 1
+    return 0
