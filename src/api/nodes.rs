@@ -21,13 +21,15 @@ pub(super) struct Placement {
     pub(super) incarnation: i32,
 }
 
-/// Returns this broker, and then the followers that serve this listener.
+/// Returns this broker, and then the followers that serve this listener and can forward.
 pub(super) fn all(ctx: &Ctx, call: &Call) -> Vec<Node> {
     let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
     let view = ctx.broker.leadership().map(|leadership| leadership.membership.view());
     let rack = ctx.config.cluster.rack.as_deref().filter(|_| view.is_some()).map(text);
     let followers = view.iter().flat_map(|view| view.followers()).filter_map(|(member, contact)| {
-        let address = contact.listener(call.peer.listener.as_str()).filter(|_| member.node != id.0)?;
+        let address = contact
+            .listener(call.peer.listener.as_str())
+            .filter(|_| member.node != id.0 && !member.condition.is_isolated)?;
         let rack = contact.rack.as_deref().map(text);
         Some(Node { id: BrokerId(member.node), host: text(&address.host), port: address.port, rack })
     });

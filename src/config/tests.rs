@@ -273,6 +273,18 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &[],
         "cluster.cache_bytes must be larger than cluster.journal_bytes, because the cache holds all that the bucket lacks",
     ),
+    (
+        &["ONCELOG_CLUSTER__NODE_ID=-1"],
+        "",
+        &[],
+        "cluster.node_id (environment ONCELOG_CLUSTER__NODE_ID): it is not a node id: write a whole number from 0 to 2147483647, or ordinal",
+    ),
+    (
+        &[],
+        "cluster.bind = '0.0.0.0:9092'",
+        &[],
+        "cluster.bind is 0.0.0.0:9092, but listeners.external.bind is 127.0.0.1:9092: write another port",
+    ),
     (&[], "transactions.version = 3", &[], "transactions.version is 3 (file oncelog.toml): write 1 or 2"),
     (&[], "topics.offer_ids = 1", &[], "topics.offer_ids is 1 (file oncelog.toml): write auto, always or never"),
     (&["KAFKA_LISTENERS=9092"], "", &[], "KAFKA_LISTENERS holds \"9092\": write NAME://host:port"),
@@ -288,6 +300,28 @@ fn errors_are_one_sentence() {
     assert!(broken.starts_with("oncelog.toml is not valid TOML: ") && !broken.contains('\n'), "{broken}");
     let missing = load(&[], "", &["--config", "none.toml"]).unwrap_err().to_string();
     assert!(missing.starts_with("cannot read the configuration file none.toml: "), "{missing}");
+}
+
+#[test]
+fn a_member_gets_its_id_and_its_tunnel_from_few_settings() {
+    let cluster = [
+        "ONCELOG_CLUSTER__DATABASE=postgres://h/d",
+        "ONCELOG_CLUSTER__BUCKET=s3://b",
+        "POD_NAME=a-2",
+        "POD_IP=10.0.0.7",
+    ];
+    for (file, expected) in [
+        ("", "1 127.0.0.1:0 127.0.0.1:5"),
+        ("cluster.node_id = 0\nlisteners.external.bind = '10.0.0.7:9092'", "0 10.0.0.7:9646 10.0.0.7:5"),
+        ("listeners.internal.bind = '10.0.0.8:9646'", "1 10.0.0.8:0 10.0.0.8:5"),
+        ("cluster = { node_id = 'ordinal', bind = '0.0.0.0:7', advertised = '{pod_ip}' }", "3 0.0.0.0:7 10.0.0.7:5"),
+    ] {
+        let member = load(&cluster, file, &[]).unwrap().config.cluster;
+        assert_eq!(format!("{} {} {}", member.node_id, member.bind, member.advertised.at(5)), expected);
+    }
+    let own_ca = load(&cluster, "cluster.node_id = 2\ntls.dev_certs = true\nlisteners.external.protocol = 'SSL'", &[]);
+    assert!(own_ca.unwrap_err().to_string().starts_with("tls.dev_certs would give each broker a CA of its own"));
+    assert_eq!(load(&[], "cluster.node_id = 2", &[]).unwrap().config.cluster.node_id, 1, "a single node");
 }
 
 #[test]

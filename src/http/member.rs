@@ -38,6 +38,10 @@ fn boxed(response: Response<impl Body<Data = Bytes, Error: Into<AnyError>> + Sen
     response.map(|body| body.map_err(Into::into).boxed_unsync())
 }
 
+fn is_own_path(port: HttpPort, request: &Request<Incoming>) -> bool {
+    port == HttpPort::Admin && OWN_PATHS.contains(&request.uri().path())
+}
+
 fn refusal(port: HttpPort, error: ApiError) -> AnyResponse {
     let mut response = error.response();
     (port == HttpPort::Console).then(|| guard::protect(response.headers_mut()));
@@ -85,9 +89,13 @@ impl MemberPorts {
 
     async fn route(self: Arc<Self>, port: HttpPort, mut request: Request<Incoming>, remote: Remote) -> AnyResponse {
         if self.leading.get().is_none() {
-            let is_own = OWN_PATHS.contains(&request.uri().path()) || !self.dialer.membership.view().is_open;
-            if port == HttpPort::Admin && is_own {
+            if is_own_path(port, &request) || port == HttpPort::Admin && !self.dialer.membership.view().is_open {
                 return boxed(Arc::clone(&self.following).respond(request, remote).await);
+            }
+            if port == HttpPort::Admin
+                && let Err(refused) = self.following.authenticate(&request, &remote).await
+            {
+                return boxed(*refused);
             }
             let reached = match self.admit(port, request) {
                 Ok(admitted) => (admitted, self.reach(port, &remote).await),
@@ -103,6 +111,9 @@ impl MemberPorts {
                 (_, Err(why)) => return refusal(port, ApiError::unavailable(why)),
             };
         }
+        if let Some(why) = self.may_be_deposed().filter(|_| !is_own_path(port, &request)) {
+            return refusal(port, ApiError::unavailable(why));
+        }
         match (port, self.leading.get()) {
             (HttpPort::Admin, Some((admin, _))) => boxed(Arc::clone(admin).respond(request, remote).await),
             (HttpPort::Console, Some((_, Some(console)))) => {
@@ -112,7 +123,13 @@ impl MemberPorts {
         }
     }
 
-    /// What this broker's own settings forbid stays forbidden, whatever the leader's say.
+    /// A leader that is cut off cannot learn that another has taken over, and has changed records, users or ACLs.
+    fn may_be_deposed(&self) -> Option<String> {
+        let admin::State::Running(ops) = &self.leading.get()?.0.state else { return None };
+        ops.broker.leadership()?.outage().filter(|_| self.dialer.membership.view().members.len() > 1)
+    }
+
+    /// A port that only reads, or that has its own host names, stays so whatever the leader's settings are.
     fn admit(&self, port: HttpPort, request: Request<Incoming>) -> Result<Request<Incoming>, ApiError> {
         let (head, body) = request.into_parts();
         let is_change = !matches!(head.method, Method::GET | Method::HEAD);

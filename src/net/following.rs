@@ -35,15 +35,24 @@ struct Shared {
     metrics: Arc<Metrics>,
     dialer: Arc<Dialer>,
     handlers: OnceLock<Arc<dyn Service>>,
+    rounds: Arc<Rounds>,
     /// The unused tunnel of each connection, and since when. One in use belongs to its request, and ends with it.
     idle: Mutex<SortedMap<u64, (Box<Tunnel>, Instant)>>,
     responses: ResponseMemory,
 }
 
 impl Following {
-    pub fn new(config: Arc<Config>, metrics: Arc<Metrics>, dialer: Arc<Dialer>) -> Self {
+    pub fn new(config: Arc<Config>, metrics: Arc<Metrics>, dialer: Arc<Dialer>, rounds: Arc<Rounds>) -> Self {
         let responses = ResponseMemory::of(config.memory.answer_bytes);
-        Self(Arc::new(Shared { config, metrics, dialer, handlers: OnceLock::new(), idle: Mutex::default(), responses }))
+        Self(Arc::new(Shared {
+            config,
+            metrics,
+            dialer,
+            rounds,
+            handlers: OnceLock::new(),
+            idle: Mutex::default(),
+            responses,
+        }))
     }
 
     /// Call this before the lead becomes [`Lead::Own`].
@@ -88,7 +97,7 @@ impl Service for Following {
     }
 
     fn rounds(&self) -> Option<&Arc<Rounds>> {
-        self.0.handlers.get()?.rounds()
+        Some(&self.0.rounds)
     }
 
     fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {

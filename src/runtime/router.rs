@@ -69,6 +69,12 @@ impl Router {
         }
     }
 
+    /// Uses rounds that are older than the broker, so that the connections of a follower join them when it leads.
+    #[must_use]
+    pub fn with_rounds(self, rounds: Arc<Rounds>) -> Self {
+        Self { rounds, ..self }
+    }
+
     /// Delivers one message. Nothing is delivered after a storage failure, because a reply could be false.
     #[inline]
     pub fn deliver(&self, outgoing: Outgoing) {

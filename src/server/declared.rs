@@ -1,11 +1,23 @@
 //! Creates and updates the topics that the configuration declares, before clients are served.
 
+use super::settings::defaults;
 use super::{StartError, declared_access};
 use crate::config::{Config, DeclaredTopic};
 use crate::engine::Refusal;
-use crate::engine::catalog::{CatalogError, CreateTopic, DeclarationPlan, Difference};
+use crate::engine::catalog::{Case, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name};
 use crate::runtime::broker::Broker;
 use crate::runtime::declared::{invalid_topic, topic_spec};
+
+/// Finds the mistakes that no catalog can make right. A cluster's broker would otherwise meet them only when it takes over,
+/// which in a rolling upgrade is after all brokers have got them.
+pub(super) fn check(config: &Config) -> Result<(), StartError> {
+    let defaults = defaults(config, Case::Distinguished);
+    defaults.levels.check().map_err(StartError)?;
+    config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
+        check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
+        TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
+    })
+}
 
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {

@@ -31,6 +31,8 @@ use crate::runtime::cluster::{Address, Contact, Lead, Leadership, Membership, Re
 
 const TICK: Duration = Duration::from_millis(100);
 const TICKS_PER_SWEEP: u8 = 10;
+/// How long the requests of a follower that leaves may take to finish.
+const DRAIN: Duration = Duration::from_millis(500);
 
 pub(super) struct ClusterPorts {
     pub(super) member: Member,
@@ -83,7 +85,7 @@ impl ClusterPorts {
         (keys, http_tls): (Keys, HttpTls),
         is_leaving: Arc<std::sync::atomic::AtomicBool>,
     ) -> Result<Self, StartError> {
-        let (Shared { metrics, connected }, (sockets, admin_port)) = (shared, sockets.listen_on_admin()?);
+        let (Shared { metrics, connected, rounds }, (sockets, admin_port)) = (shared, sockets.listen_on_admin()?);
         let (mut serving, tunnels) =
             (Serving::new(sockets.addresses()?, &admin_port)?, sockets::listen_for_tunnels(config)?);
         let key =
@@ -92,7 +94,8 @@ impl ClusterPorts {
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
         let membership = Arc::new(Membership::new(Arc::new(RealTiming::new(clock.clone()))));
         let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
-        let following = Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer));
+        let following =
+            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds));
         let observer = ConnectionObserver {
             metrics: Arc::clone(metrics),
             connected: Arc::clone(connected),
@@ -137,6 +140,12 @@ impl ClusterPorts {
         self.serving.log(&self.member.config);
         tracing::info!(target: "oncelog::server", admin = %self.serving.admin, "serving clients as a follower");
         Ok(lead.await)
+    }
+
+    /// Closes the ports of a follower, and lets the requests finish that it has forwarded.
+    pub(super) async fn close(mut self) {
+        self.serving.stop.send_replace(true);
+        drop(tokio::time::timeout(DRAIN, async { while self.serving.tasks.join_next().await.is_some() {} }).await);
     }
 
     fn open(&mut self) -> Result<(), StartError> {

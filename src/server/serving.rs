@@ -19,12 +19,14 @@ use crate::http::admin::Ops;
 use crate::metrics::Metrics;
 use crate::net::{NetLimits, Network, Security};
 use crate::runtime::fencing::ConnectedClients;
+use crate::runtime::rounds::Rounds;
 
-/// What the ports and the broker both record into. A follower has it before there is a broker.
+/// What the ports and the broker both use. A follower has it before there is a broker.
 #[derive(Clone)]
 pub(super) struct Shared {
     pub(super) metrics: Arc<Metrics>,
     pub(super) connected: Arc<ConnectedClients>,
+    pub(super) rounds: Arc<Rounds>,
 }
 
 /// Dropping it ends the tasks.
@@ -48,7 +50,7 @@ impl Serving {
         listening: Vec<(ListenerName, SocketAddr)>,
         (keys, http_tls): (Keys, HttpTls),
         (ops, handlers): (&Arc<Ops>, Arc<dyn Service>),
-        Shared { metrics, connected }: Shared,
+        Shared { metrics, connected, .. }: Shared,
     ) -> Result<Self, StartError> {
         let (mut serving, config, broker) = (Self::new(listening, &admin)?, &ops.config, Arc::clone(&ops.broker));
         let security = keys.into_security(config, &metrics, move || broker.access());

@@ -64,6 +64,7 @@ use crate::runtime::history::History;
 use crate::runtime::partition::PartitionSettings;
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
+use crate::runtime::rounds::Rounds;
 use crate::runtime::router::{OnBroken, Router, RouterParts};
 use crate::store::StoreError;
 use crate::store::cluster::{ClusterDisk, ClusterRows, Writer};
@@ -133,7 +134,7 @@ pub(super) async fn open(
     let keys = Keys::open(&config, clock.clone()).await?;
 
     // 3 to 7. Open meta.db or take the lead, recover, and start the threads.
-    let shared = Shared { metrics: new_metrics(&config)?, connected: Arc::default() };
+    let shared = Shared { metrics: new_metrics(&config)?, connected: Arc::default(), rounds: Arc::default() };
     let inputs = Inputs {
         config: Arc::clone(&config),
         clock: clock.clone(),
@@ -143,17 +144,21 @@ pub(super) async fn open(
         history: history.clone(),
     };
     let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
+        declared::check(&config)?;
         let is_leaving = Arc::clone(&progress.is_leaving);
         let mut ports = Box::new(ClusterPorts::new((&config, &clock), &shared, sockets, (keys, http_tls), is_leaving)?);
         let lead = take_over(ports.member.clone(), inputs, (back_ends, wrap_disk), &on_broken);
-        let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else { return Ok(None) };
+        let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else {
+            ports.close().await;
+            return Ok(None);
+        };
         (Waiting::Member(ports, Arc::clone(&leader.leadership)), recovered, Some(leader))
     } else {
         let ports = open_if_empty(sockets, &config.data_dir, &progress.is_listening)?;
         let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
         (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir)?, None)
     };
-    let (threads, broker) = start_owners(&config, clock, recovered, on_broken)?;
+    let (threads, broker) = start_owners(&config, clock, recovered, (Arc::clone(&shared.rounds), on_broken))?;
     leader.iter_mut().try_for_each(|leader| leader.serve(broker.router()))?;
     let mut broker = broker.with_leadership(leader.as_ref().map(|leader| Arc::clone(&leader.leadership)));
     broker.set_property("listeners", sockets::as_property(&listening));
@@ -382,7 +387,7 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
         Inputs { config, clock, shared, wrap_store, traces, history },
         DataDir { disk, space, rows, boot, flush_rows },
     ) = (inputs, data_dir);
-    let (config, Shared { metrics, connected }) = (&*config, shared);
+    let (config, Shared { metrics, connected, .. }) = (&*config, shared);
     let span = stage(traces.as_ref(), "recover");
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
     let events = Events::new(Arc::clone(&metrics)).with_connected(connected).with_tracer(tracer).with_history(history);
@@ -482,7 +487,7 @@ fn start_owners(
     config: &Config,
     clock: Clock,
     recovered: Recovered,
-    on_broken: OnBroken,
+    (rounds, on_broken): (Arc<Rounds>, OnBroken),
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
     let (connected, defaults) = (events.connected(), sources.defaults.clone());
@@ -497,7 +502,7 @@ fn start_owners(
         add_partitions: Box::new(move |update, partitions| sources.add(update, partitions)),
         on_broken,
     };
-    let router = Arc::new(Router::new(partitions, router_parts));
+    let router = Arc::new(Router::new(partitions, router_parts).with_rounds(rounds));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
     threads.spawn_sleepers(config, &clock, disk)?;

@@ -1,7 +1,6 @@
-use super::{RequestedTopic, TopicSelection, describe_topic, select_topics};
+use super::{Placement, RequestedTopic, TopicSelection, describe_topic, select_topics};
 use crate::engine::catalog::{Topic, TopicSettings};
 use crate::engine::{PartitionId, TopicId, TopicName};
-use crate::runtime::broker::Identity;
 use bytes::BytesMut;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
@@ -57,8 +56,8 @@ fn a_topic_is_complete_in_every_version() {
         settings: TopicSettings::default(),
         raised_epoch: None,
     };
-    let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3 };
-    let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &identity)]);
+    let placement = Placement { leader: BrokerId(1), replicas: vec![BrokerId(1)], incarnation: 3 };
+    let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &placement)]);
     for version in 0..=13 {
         let mut bytes = BytesMut::new();
         response.encode(&mut bytes, version).unwrap();

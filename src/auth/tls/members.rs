@@ -4,6 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
+use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature};
@@ -33,9 +34,9 @@ pub struct MemberKey {
 
 impl MemberKey {
     pub fn generate() -> Result<Self, Box<dyn std::error::Error>> {
-        let made = rcgen::generate_simple_self_signed([NAME.to_owned()])?;
-        let (chain, key) =
-            (vec![made.cert.der().clone()], PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into()));
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+        let certificate = CertificateParams::new([NAME.to_owned()])?.self_signed(&pair)?;
+        let (chain, key) = (vec![certificate.der().clone()], PrivateKeyDer::Pkcs8(pair.serialize_der().into()));
         let verifier = Arc::new(OwnerOfKey(provider().signature_verification_algorithms));
         let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
@@ -48,7 +49,7 @@ impl MemberKey {
             .with_single_cert(chain, key)?;
         client.resumption = Resumption::disabled();
         (server.session_storage, server.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
-        Ok(Self { fingerprint: sha256(made.cert.der()), client: Arc::new(client), server: Arc::new(server).into() })
+        Ok(Self { fingerprint: sha256(certificate.der()), client: Arc::new(client), server: Arc::new(server).into() })
     }
 
     /// Fails with `InvalidData` unless the other side has the key of the certificate with this hash.
@@ -57,35 +58,34 @@ impl MemberKey {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let stream = connect(Arc::clone(&self.client), NAME, socket).await?;
-        check(stream.get_ref().1, |found| found == expected).map(|()| stream)
+        if fingerprint(stream.get_ref().1)? == *expected { Ok(stream) } else { Err(stranger()) }
     }
 
     /// Fails with `InvalidData` unless the other side has the key of a certificate for which `is_member` holds.
-    pub async fn accept<S>(
-        &self,
-        socket: S,
-        is_member: impl FnOnce(&Fingerprint) -> bool,
-    ) -> io::Result<ServerStream<S>>
+    pub async fn accept<S, F>(&self, socket: S, is_member: impl FnOnce(Fingerprint) -> F) -> io::Result<ServerStream<S>>
     where
         S: AsyncRead + AsyncWrite + Unpin,
+        F: Future<Output = bool>,
     {
         let mut stream = self.server.accept(Metered::new(socket)).await?;
-        check(stream.get_ref().1, is_member)?;
+        let found = fingerprint(stream.get_ref().1)?;
+        if !is_member(found).await {
+            return Err(stranger());
+        }
         stream.get_mut().0.lift();
         Ok(stream)
     }
 }
 
-fn check(connection: &CommonState, is_wanted: impl FnOnce(&Fingerprint) -> bool) -> io::Result<()> {
-    match connection.peer_certificates() {
-        Some([certificate]) if is_wanted(&sha256(certificate)) => Ok(()),
-        Some(_) | None => {
-            Err(io::Error::new(io::ErrorKind::InvalidData, "its certificate is not the one in the database"))
-        }
-    }
+fn fingerprint(connection: &CommonState) -> io::Result<Fingerprint> {
+    if let Some([certificate]) = connection.peer_certificates() { Ok(sha256(certificate)) } else { Err(stranger()) }
 }
 
-/// Verifies only that the other side owns the key of its certificate. [`check`] then decides whether that is a member's.
+fn stranger() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "its certificate is not the one in the database")
+}
+
+/// Verifies only that the other side owns the key of its certificate. Its hash then decides whether that is a member's.
 #[derive(Debug)]
 struct OwnerOfKey(WebPkiSupportedAlgorithms);
 

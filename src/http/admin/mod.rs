@@ -61,6 +61,19 @@ impl Port {
         Listening { listener, name: "admin", tls: self.gate.tls.clone(), is_secured: self.gate.is_secured() }
     }
 
+    /// Checks a request that is to be forwarded, in case this broker asks for more credentials than the leader.
+    pub(super) async fn authenticate(
+        &self,
+        request: &Request<Incoming>,
+        remote: &Remote,
+    ) -> Result<(), Box<FullResponse>> {
+        let checked = async {
+            self.gate.refuse_other_pages(request, remote)?;
+            self.gate.identify(request.headers(), remote).await.map(drop)
+        };
+        checked.await.map_err(|error| Box::new(routes::challenge(error)))
+    }
+
     pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>, remote: Remote) -> FullResponse {
         routes::route(self.state.clone(), &self.gate, &request, &remote).await
     }

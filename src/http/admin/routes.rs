@@ -127,15 +127,18 @@ pub(super) async fn route(state: State, gate: &Gate, request: &Request<Incoming>
             return refused;
         }
     };
-    admit(state, gate, endpoint, name, request, remote).await.unwrap_or_else(|error| {
-        let mut refused = error.response();
-        if refused.status() == StatusCode::UNAUTHORIZED {
-            for challenge in ["Basic realm=\"oncelog\", charset=\"UTF-8\"", "Bearer realm=\"oncelog\""] {
-                refused.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-            }
+    admit(state, gate, endpoint, name, request, remote).await.unwrap_or_else(challenge)
+}
+
+/// Builds the response to an error, and asks for credentials if they are what is missing.
+pub(super) fn challenge(error: ApiError) -> FullResponse {
+    let mut refused = error.response();
+    if refused.status() == StatusCode::UNAUTHORIZED {
+        for challenge in ["Basic realm=\"oncelog\", charset=\"UTF-8\"", "Bearer realm=\"oncelog\""] {
+            refused.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
         }
-        refused
-    })
+    }
+    refused
 }
 
 async fn admit(

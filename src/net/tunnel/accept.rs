@@ -21,11 +21,12 @@ use crate::net::admission::{LoginSlot, LoginSlots};
 use crate::net::connection;
 use crate::net::listener::{Network, stopped};
 use crate::net::responses::{ResponseWriter, Socket};
-use crate::runtime::cluster::Leadership;
+use crate::runtime::cluster::{Leadership, View};
 
 /// How many connections may be in their handshake. Strangers are displaced from these slots as on a secured listener.
 const HANDSHAKES: usize = 256;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+const ROSTER_TIMEOUT: Duration = Duration::from_secs(1);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const PORT_NAME: &str = "cluster";
 
@@ -72,12 +73,16 @@ impl TunnelPort {
         drop(timeout(port.net.limits.drain, tunnels.join_all()).await);
     }
 
-    /// A member that has just joined is not known yet. It tries again.
-    fn is_member(&self, certificate: &Fingerprint) -> bool {
-        let members = self.leadership.membership.view().members;
-        let is_known = members.iter().filter_map(|it| it.contact.as_ref()).any(|it| it.certificate == *certificate);
-        (!is_known).then(|| self.leadership.refresh_members());
-        is_known
+    /// A member that has just joined is known only after the roster is read again.
+    async fn is_member(&self, certificate: Fingerprint) -> bool {
+        let membership = &self.leadership.membership;
+        let lists =
+            |view: &View| view.members.iter().flat_map(|it| &it.contact).any(|it| it.certificate == certificate);
+        if lists(&membership.view()) {
+            return true;
+        }
+        self.leadership.refresh_members();
+        timeout(ROSTER_TIMEOUT, membership.view_when(lists)).await.is_ok()
     }
 
     async fn run(
@@ -102,9 +107,11 @@ impl TunnelPort {
             Ok(greeted) => greeted,
             Err(error) => return self.refused(member.address, &error),
         };
+        // The followers limit their HTTP connections, and an operator must get through when Kafka's are all taken.
+        let needs_permit = matches!(hello, Hello::Kafka { .. });
         let _permit = tokio::select! {
-            permit = self.net.connection_permit(&member.listener), if hello != Hello::Probe => permit,
-            () = std::future::ready(()), if hello == Hello::Probe => None,
+            permit = self.net.connection_permit(&member.listener), if needs_permit => permit,
+            () = std::future::ready(()), if !needs_permit => None,
             _ = &mut slot.displaced => return,
         };
         drop(slot);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{ACCEPTED, Hello};
 use crate::auth::tls::{ClientStream, MemberKey};
@@ -104,8 +104,9 @@ impl Dialer {
             let Some(leader) = view.leader() else { return };
             let silent = leader.contact.as_ref().map(|contact| unreachable(contact, &io::ErrorKind::TimedOut.into()));
             let failure = timeout(PROBE_TIMEOUT, self.dial(&view, &Hello::Probe)).await.map_or(silent, Result::err);
+            let pause = if failure.is_some() { RETRY } else { PROBE_PAUSE };
             self.membership.set_reached(view.lead, failure);
-            sleep(PROBE_PAUSE).await;
+            drop(timeout(pause, self.lead_ends(view.lead)).await);
         }
     }
 }

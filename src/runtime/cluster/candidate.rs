@@ -151,7 +151,7 @@ impl Candidate {
         }
     }
 
-    /// Returns whether the member's standing differs from that in its row.
+    /// Returns whether the member's condition differs from that in its row.
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
         if let Some((_, end)) = self.renewal.take_if(|(last, _)| *last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
@@ -163,12 +163,19 @@ impl Candidate {
         if own.is_some() && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
-        own.is_some_and(|own| own.contact.is_some() && own.condition.standing != self.membership.standing())
+        own.is_some_and(|own| {
+            own.contact.is_some() && Condition { lag_ms: self.lag_ms, ..own.condition } != self.condition()
+        })
+    }
+
+    fn condition(&self) -> Condition {
+        let (standing, is_isolated) = (self.membership.standing(), self.membership.isolation().is_some());
+        Condition { standing, is_isolated, lag_ms: self.lag_ms }
     }
 
     fn announce(&mut self, now: Now) -> Result<(), StoreError> {
         self.announce_mono_ms = now.mono_ms + announce_ms(self.lease_ms);
-        let roster = self.follower.announce(Condition { standing: self.membership.standing(), lag_ms: self.lag_ms })?;
+        let roster = self.follower.announce(self.condition())?;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
         let (node, writer) = self.follower.mirror().member();
         let has_row = roster.members.iter().any(|member| member.writer == writer);

@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::settling::Settling;
-use super::{Description, Membership, Standing, announce_ms, report};
+use super::{Description, Lead, Membership, Standing, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
@@ -114,7 +114,7 @@ impl Leadership {
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.settling.begin(&self.writer);
-        let answer = self.writer.announce(Condition { standing: Standing::Warm, lag_ms: 0 });
+        let answer = self.writer.announce(Condition { standing: Standing::Warm, ..Condition::default() });
         let roster = answer.iter().next();
         report(self.writer.mirror(), roster, &self.membership, metrics);
         if roster.is_some() {
@@ -136,7 +136,7 @@ impl Leadership {
         let is_idle = |is_wanted: &mut bool| !*is_wanted && !self.settling.is_awaited();
         self.roster_wanted.wait_while_for(&mut is_wanted, is_idle, Duration::from_millis(pause));
         *is_wanted = false;
-        URGENT_MS
+        if self.writer.outage().is_some() { pause } else { URGENT_MS }
     }
 
     /// Has the roster read again soon.
@@ -241,7 +241,8 @@ impl Broker {
     /// In cluster mode, waits until all answered changes of ACLs and credentials are settled. Returns false if the broker
     /// is stopping.
     pub(in crate::runtime) async fn settle_rules(&self) -> bool {
-        let Some(leadership) = self.leadership() else { return true };
+        // Startup answers nobody, and must not wait for the lease of a leader that has died.
+        let Some(leadership) = self.leadership().filter(|it| it.membership.lead() == Lead::Own) else { return true };
         let group = leadership.writer.rules_group();
         // Followers apply a group when the next one shows that it is confirmed.
         if leadership.has_settled(group) || !self.confirm_lead().await {

@@ -65,6 +65,7 @@ pub struct Membership {
     was_warm: OnceLock<()>,
     /// Since when the tunnel to this leader has failed, and why.
     unreached: Mutex<Option<(Lead, i64, String)>>,
+    was_reached: OnceLock<()>,
 }
 
 impl Membership {
@@ -79,6 +80,7 @@ impl Membership {
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
             unreached: Mutex::new(None),
+            was_reached: OnceLock::new(),
         }
     }
 
@@ -187,6 +189,7 @@ impl Membership {
 
     /// Records the outcome of an attempt to open a tunnel to the leader.
     pub fn set_reached(&self, lead: Lead, failure: Option<String>) {
+        failure.is_none().then(|| self.was_reached.get_or_init(|| ()));
         let mut unreached = self.unreached.lock();
         let since = unreached.take().filter(|(then, ..)| *then == lead).map(|(_, since, _)| since);
         *unreached = failure.map(|why| (lead, since.unwrap_or_else(|| self.timing.now().mono_ms), why));
@@ -197,6 +200,12 @@ impl Membership {
     pub fn unreached(&self) -> Option<String> {
         let (lead, since_mono_ms, why) = self.unreached.lock().clone()?;
         (lead == self.lead() && self.timing.now().mono_ms - since_mono_ms >= HOLD_MS).then_some(why)
+    }
+
+    /// Why clients should not be sent to this follower. That is also so until it has first reached a leader.
+    pub(super) fn isolation(&self) -> Option<String> {
+        let is_untried = self.was_reached.get().is_none() && self.lead() != Lead::Recovering;
+        self.unreached().or_else(|| is_untried.then(|| "the leader has not been reached yet".to_owned()))
     }
 
     /// For a broker that does not lead yet.
@@ -212,7 +221,7 @@ impl Membership {
         if !view.is_open {
             return Readiness { ready: false, reasons: vec![self.status.lock().clone()] };
         }
-        let (outage, cold, unreached) = (self.outage(), self.cold.lock().clone(), self.unreached());
+        let (outage, cold, unreached) = (self.outage(), self.cold.lock().clone(), self.isolation());
         // A rolling upgrade replaces an older leader only after its followers are ready.
         let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
         let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;

@@ -50,6 +50,8 @@ pub struct Address {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Condition {
     pub standing: Standing,
+    /// Whether a follower has not reached the leader yet, or not for long. Clients are not sent to it then.
+    pub is_isolated: bool,
     /// The age of the last group when a follower read it.
     pub lag_ms: i64,
 }
@@ -121,7 +123,7 @@ impl Description {
             true => (None, Condition::default()),
             false => {
                 let standing = *Standing::ALL.get(usize::from(from.u8()?))?;
-                let condition = Condition { standing, lag_ms: from.i64()? };
+                let condition = Condition { standing, is_isolated: from.u8()? != 0, lag_ms: from.i64()? };
                 (Some(Contact::decode(from)?), condition)
             }
         };
@@ -153,7 +155,7 @@ pub(super) fn announce(
     let mut body = Writer::versioned(VERSION);
     body.u8(leads.into()).i64(position).u8(setup.format).text(env!("CARGO_PKG_VERSION"));
     if let Some(contact) = &setup.contact {
-        contact.encode(body.u8(condition.standing as u8).i64(condition.lag_ms));
+        contact.encode(body.u8(condition.standing as u8).u8(condition.is_isolated.into()).i64(condition.lag_ms));
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
 }
