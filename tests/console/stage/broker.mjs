@@ -33,7 +33,7 @@ export class Broker {
     for (const output of [this.process.stdout, this.process.stderr]) output.on('data', (text) => { this.log += text; });
     const said = (/** @type {RegExp} */ line) => eventually(() => line.exec(this.log)?.[1] ?? assert.fail(`no ${line} in the broker's log:\n${this.log}`));
     this.settings['listeners.external.bind'] = await said(/listener (\S+) \(external\) advertises/);
-    this.settings['admin.bind'] = await said(/ready admin=(\S+)\s/);
+    this.settings['admin.bind'] = await said(/(?:ready|as a follower) admin=(\S+)\s/);
     if (this.settings['console.bind'] === 'off') return this;
     const port = await said(/the console is at http:\S+:(\d+)\D/);
     this.settings['console.bind'] = this.settings['console.bind'].replace(/\d+$/, port);
