@@ -4,7 +4,7 @@
 #                                                 Grafana at http://localhost:3000
 #   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
 #   docker compose --profile secure up --wait     and a second broker at localhost:9093, with TLS, users and ACLs
-#   docker compose --profile cluster up --wait    and a broker in cluster mode at localhost:9094, on PostgreSQL and S3
+#   docker compose --profile cluster up --wait    and three brokers in cluster mode at localhost:9094 to 9096, on PostgreSQL and S3
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
 #                                                 and traces, at http://localhost:16686
 #
@@ -57,7 +57,7 @@ services:
       - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro
       - prometheus:/prometheus
-    # Prometheus looks up the service `cluster`. Without that profile, it must not find a machine of your domain instead.
+    # Prometheus looks up the brokers of the profile `cluster`. Without it, it must not find machines of your domain instead.
     dns_search: .
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9090/-/ready"]
@@ -145,14 +145,16 @@ services:
     stop_grace_period: 30s
     restart: unless-stopped
 
-  # A broker in cluster mode. It has no volume of its own: its records are in the next two services. This is a trial, because
-  # both have one copy of their data, on this machine. The default password and keys are public.
-  cluster:
+  # Three brokers in cluster mode, which reach each other at their host names. They have no volumes: their records are in the
+  # services postgres and seaweedfs. This is a trial, because both have one copy of their data, on this machine. The default
+  # password and keys are public.
+  cluster: &cluster-broker
     profiles: [cluster]
     image: ${ONCELOG_IMAGE:-oncelog:dev-cluster}
     build: *build
     hostname: cluster
-    environment:
+    environment: &cluster-settings
+      # This one has the default node id, 1.
       ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_CLUSTER_PORT:-9094}
       ONCELOG_LISTENERS__INTERNAL__ADVERTISED: cluster:29092
       ONCELOG_CONSOLE__READ_ONLY: ${ONCELOG_CONSOLE__READ_ONLY-false}
@@ -179,6 +181,34 @@ services:
         condition: service_healthy
     stop_grace_period: 30s
     restart: unless-stopped
+
+  cluster-2:
+    <<: *cluster-broker
+    image: ${ONCELOG_IMAGE:-oncelog:dev-cluster-2}
+    hostname: cluster-2
+    environment:
+      <<: *cluster-settings
+      ONCELOG_CLUSTER__NODE_ID: "2"
+      ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_CLUSTER_2_PORT:-9095}
+      ONCELOG_LISTENERS__INTERNAL__ADVERTISED: cluster-2:29092
+    ports:
+      - 127.0.0.1:${ONCELOG_CLUSTER_2_PORT:-9095}:9092
+      - 127.0.0.1:${ONCELOG_CLUSTER_2_ADMIN_PORT:-9650}:9644
+      - 127.0.0.1:${ONCELOG_CLUSTER_2_CONSOLE_PORT:-9651}:9645
+
+  cluster-3:
+    <<: *cluster-broker
+    image: ${ONCELOG_IMAGE:-oncelog:dev-cluster-3}
+    hostname: cluster-3
+    environment:
+      <<: *cluster-settings
+      ONCELOG_CLUSTER__NODE_ID: "3"
+      ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_CLUSTER_3_PORT:-9096}
+      ONCELOG_LISTENERS__INTERNAL__ADVERTISED: cluster-3:29092
+    ports:
+      - 127.0.0.1:${ONCELOG_CLUSTER_3_PORT:-9096}:9092
+      - 127.0.0.1:${ONCELOG_CLUSTER_3_ADMIN_PORT:-9652}:9644
+      - 127.0.0.1:${ONCELOG_CLUSTER_3_CONSOLE_PORT:-9653}:9645
 
   postgres:
     profiles: [cluster]

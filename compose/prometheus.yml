@@ -10,9 +10,9 @@ scrape_configs:
   - job_name: oncelog
     static_configs:
       - targets: ["oncelog:9644"]
-    # The broker of the profile `cluster`. Its name resolves only while it runs, so without it there is no target that is down.
+    # The brokers of the profile `cluster`. A name resolves only while its broker runs, so without them no target is down.
     dns_sd_configs:
-      - names: [cluster]
+      - names: [cluster, cluster-2, cluster-3]
         type: A
         port: 9644
         refresh_interval: 5s

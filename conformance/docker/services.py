@@ -11,6 +11,7 @@ from ruamel.yaml import YAML
 
 Services = dict[str, dict[str, Any]]
 INNERMOST_VARIABLE = re.compile(r"\$\{\w+:?([-+])([^${}]*)\}")
+BROKERS = ["cluster", "cluster-2", "cluster-3"]
 
 
 def load(path: str) -> Any:
@@ -30,8 +31,8 @@ def common(services: Services) -> Iterator[tuple[bool, str]]:
         yield bool(is_pinned), f"the image of {name} has a version"
 
 
-def cluster(services: Services, scraped: dict[str, Any]) -> Iterator[tuple[bool, str]]:
-    broker, postgres, seaweed = services["cluster"], services["postgres"], services["seaweedfs"]
+def member(services: Services, broker: dict[str, Any]) -> Iterator[tuple[bool, str]]:
+    postgres, seaweed = services["postgres"], services["seaweedfs"]
     settings = {name.removeprefix("ONCELOG_CLUSTER__"): value for name, value in broker["environment"].items()}
     yield all(each["profiles"] == ["cluster"] for each in (broker, postgres, seaweed)), "all three are in the profile"
     yield "volumes" not in broker, "the broker has no volume"
@@ -47,8 +48,19 @@ def cluster(services: Services, scraped: dict[str, Any]) -> Iterator[tuple[bool,
     yield creation in seaweed["healthcheck"]["test"][1], "the broker's bucket is created"
     for key in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         yield settings[key] == seaweed["environment"][key], f"the broker and SeaweedFS have the same {key}"
-    yield "-master.telemetry=false" in seaweed["command"], "the telemetry of SeaweedFS is off"
-    yield scraped["dns_sd_configs"][0]["names"] == ["cluster"], "Prometheus looks for the broker"
+    published = broker["ports"][0].split(":")[1]
+    yield settings["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED"] == f"localhost:{published}", "the broker advertises its own port"
+    yield settings["ONCELOG_LISTENERS__INTERNAL__ADVERTISED"] == f"{broker['hostname']}:29092", "the broker advertises its own name"
+
+
+def cluster(services: Services, scraped: dict[str, Any]) -> Iterator[tuple[bool, str]]:
+    for name in BROKERS:
+        yield services[name]["hostname"] == name, f"the other brokers can resolve the host name of {name}"
+        yield from ((holds, f"{claim} ({name})") for holds, claim in member(services, services[name]))
+    ids = [services[name]["environment"].get("ONCELOG_CLUSTER__NODE_ID", "1") for name in BROKERS]
+    yield ids == ["1", "2", "3"], "each broker has its own node id"
+    yield "-master.telemetry=false" in services["seaweedfs"]["command"], "the telemetry of SeaweedFS is off"
+    yield scraped["dns_sd_configs"][0]["names"] == BROKERS, "Prometheus looks for every broker"
     for target in (target for each in scraped["static_configs"] for target in each["targets"]):
         yield "profiles" not in services[target.split(":")[0]], f"the fixed target {target} runs without a profile"
 
