@@ -1,4 +1,4 @@
-# The broker and the client environment of `run --secure`. Uses `here`, `dir` and `broker` of `run`.
+# The broker and the client environment of `run --secure`. Uses `here`, `dir`, `broker` and `brokers` of `run`.
 # shellcheck shell=bash disable=SC2154
 
 needs_security() {
@@ -71,12 +71,26 @@ END
     esac
 )
 
+# secure_cluster NAME: adds to `brokers` what three brokers cannot share in oncelog.toml.
+secure_cluster() {
+    case $1 in
+    security) brokers+=(--listener mtls=BOOTSTRAP_MTLS) ;;
+    kgo-suite) brokers+=(--listener scram=BOOTSTRAP_SASL_PLAINTEXT) ;;
+    snippets)
+        # Each broker would make a CA of its own, so they get one certificate, where the page's clients look for it.
+        "$broker" dev-certs --data-dir "$dir/$1.data" > /dev/null
+        brokers+=(--set tls.dev_certs=false)
+        brokers+=(--set "tls.cert_file=$dir/$1.data/certs/server.crt" --set "tls.key_file=$dir/$1.data/certs/server.key")
+        ;;
+    esac
+}
+
 # prepare_security NAME: writes oncelog.toml into the broker's working directory and exports what the client needs.
 prepare_security() {
     SECURE_DIR=$(mktemp -d "$dir/$1.XXXXXX")
     export SECURE_DIR
     if [ "$1" = snippets ]; then
-        "$here/snippets/extract" "Set it up in five minutes" toml > "$dir/oncelog.toml"
+        BOOTSTRAP=${BOOTSTRAP:-localhost:9092} "$here/snippets/extract" "Set it up in five minutes" toml > "$dir/oncelog.toml"
         ln -s "$dir/$1.data" "$SECURE_DIR/data"
         ln -s "$(command -v "$broker")" "$SECURE_DIR/oncelog"
         return

@@ -34,12 +34,12 @@ find_tool() {
     fi
 }
 
-# start_back_ends: starts PostgreSQL and SeaweedFS with `tool`, which `find_tool back-ends` has set. Sets `dir` to a new
-# folder, and `servers` to a script in it that exports their variables. This shell's exit stops them and removes the folder.
+# start_back_ends [MINUTES]: starts PostgreSQL and SeaweedFS with `tool`, which `find_tool back-ends` has set. Sets `dir` to a
+# new folder, and `servers` to a script in it that exports their variables. This shell's exit stops them and removes the folder.
 start_back_ends() {
     dir=$(mktemp -d "${TMPDIR:-/tmp}/back-ends.XXXXXX")
     servers=$dir/servers
-    "$tool" serve --minutes 90 > "$servers" &
+    "$tool" serve --minutes "${1:-90}" > "$servers" &
     servers_pid=$!
     trap 'kill "$servers_pid"; wait; rm -rf "$dir"' EXIT
     trap 'exit 130' INT TERM HUP
@@ -47,6 +47,25 @@ start_back_ends() {
         kill -0 "$servers_pid"
         sleep 0.2
     done
+}
+
+# with_back_ends SCRIPT ARGS...: does nothing if BACK_ENDS names a file with the output of `back-ends serve`. Otherwise it
+# starts the servers, runs the script again with that variable, and exits with its code.
+with_back_ends() {
+    if [ -n "${BACK_ENDS:-}" ]; then
+        BACK_ENDS=$(realpath -e "$BACK_ENDS")
+        return
+    fi
+    "$repository/conformance/back-ends/install"
+    find_tool back-ends
+    start_back_ends 240
+    # These are not exported, because of the brokers.
+    local name options=()
+    for name in ONCELOG_BINARY ONCELOG_CONFORMANCE_CACHE ONCELOG_CONFORMANCE_LIMIT_S; do
+        [ -z "${!name:-}" ] || options+=("$name=${!name}")
+    done
+    env "${options[@]}" BACK_ENDS="$servers" "$@"
+    exit
 }
 
 # reserve_port VARIABLE [COUNT]: sets VARIABLE to a free port, or to the first of COUNT in a row. No other suite gets them

@@ -1,10 +1,12 @@
 """Compares two transcripts of the same commands.
 
-    compare.py KAFKA ONCELOG REASONS
+    compare.py KAFKA ONCELOG REASONS [RULES]
 
 Prints a table with one row for each command, then the lines that differ without a reason. A line of REASONS is
 `command | lines | why`: the first two are regular expressions for the whole command and the whole line. A reason that
 explains nothing is an error too. The last line sums up.
+
+RULES turn the output of Kafka's one node into what several brokers must print, before the comparison.
 """
 
 import re
@@ -19,7 +21,7 @@ MADE_UP = [
     (r"Epoch: \d+", "Epoch: <n>"),
     (r"\b1[6-9]\d{11}\b", "<time>"),
     (r'"size":[1-9]\d*', '"size":<n>'),
-    (r'"(logDir|log_dirs)":(\[?)"/[^"]*"', r'"\1":\2"<directory>"'),
+    (r'"(logDir|log_dirs)":(\[?)"/[^"]*"(,"/[^"]*")*', r'"\1":\2"<directory>"'),
     (r"(ClusterId: +|Cluster ID: )\S+", r"\1<id>"),
     (r"(LeaderEpoch: +|HighWatermark: +)\d+", r"\1<n>"),
     (r"(AAAAAAAAAAAAAAAAAAAAAA\s+)\d+", r"\1<n>"),
@@ -63,9 +65,29 @@ def reasons(path: str) -> list[Reason]:
     return found
 
 
-def main(kafka_path: str, ours_path: str, reasons_path: str) -> int:
+def rewrite(said: dict[str, Counter[str]], rules_path: str) -> list[tuple[str, str]]:
+    """Applies the rules, and returns each command and line that they have replaced."""
+    rules, replaced = reasons(rules_path), []
+    for command, lines in said.items():
+        expected: Counter[str] = Counter()
+        for line in lines.elements():
+            rule = next((r for r in rules if r.command.fullmatch(command) and r.lines.fullmatch(line)), None)
+            found = rule and rule.lines.fullmatch(line)
+            if not (rule and found):
+                expected[line] += 1
+                continue
+            replaced.append((command, line))
+            if rule.why != "nothing":
+                expected.update(found.expand(template) for template in rule.why.split(" ++ "))
+        said[command] = expected
+    return replaced
+
+
+def main(kafka_path: str, ours_path: str, reasons_path: str, rules_path: str | None = None) -> int:
     kafka, ours, known = transcript(kafka_path), transcript(ours_path), reasons(reasons_path)
-    used: set[Reason] = set()
+    replaced = rewrite(kafka, rules_path) if rules_path else []
+    # The reason for a line that a rule has replaced is still needed with one broker.
+    used = {r for r in known for command, line in replaced if r.command.fullmatch(command) and r.lines.fullmatch(line)}
     unexplained: list[str] = []
     counts: Counter[str] = Counter()
     print("| command | answered | why |\n|---|---|---|")
@@ -94,4 +116,4 @@ def main(kafka_path: str, ours_path: str, reasons_path: str) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:4]))
+    sys.exit(main(*sys.argv[1:5]))

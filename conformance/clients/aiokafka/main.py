@@ -15,7 +15,7 @@ from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.errors import (InvalidProducerEpoch, KafkaError, ProducerFenced, TopicAlreadyExistsError,
                              UnknownTopicOrPartitionError, for_code)
 
-SERVERS: dict[str, object] = {"bootstrap_servers": os.environ["BOOTSTRAP"]}
+SERVERS: dict[str, object] = {"bootstrap_servers": os.environ["BOOTSTRAP"].split(",")}
 if "TLS_CA" in os.environ:
     SERVERS |= {"security_protocol": "SASL_SSL", "ssl_context": ssl.create_default_context(cafile=os.environ["TLS_CA"]),
                 "sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": os.environ["SASL_USER"],
@@ -268,7 +268,11 @@ async def idempotence(app):
 
 async def administration(app):
     """Covers aiokafka's few admin calls. Cases C-90, C-91."""
-    expect("brokers", len((await app.admin.describe_cluster())["brokers"]), 1)
+
+    async def brokers():
+        return len((await app.admin.describe_cluster())["brokers"])
+
+    await eventually("brokers", brokers, int(os.environ["BROKERS"]))
     topic = await app.topic(partitions=2, retention_ms="3600000")
     again = await app.admin.create_topics([NewTopic(topic, 2, 1)])
     expect("made twice", for_code(again.topic_errors[0][1]), TopicAlreadyExistsError)

@@ -3,14 +3,16 @@
 import json
 import os
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 import launch
 from checks import CheckFailed
-from frameworks.broker import Broker
+from frameworks.broker import Broker, Killable
 from frameworks.process import Process
 from frameworks.rest import Response, call
 from frameworks.scenarios import CACHE, WORK, check, play, same, until
+from members import Change
 
 SUBJECTS = [f"subject-{number}" for number in range(5)]
 
@@ -95,7 +97,7 @@ def schemas() -> str:
     return verify()
 
 
-def restart(*others: launch.Process) -> str:
+def restart(*others: Killable) -> str:
     """Schemas, ids, the rule and the deletion are kept, and new schemas get new ids."""
     for process in (registry, *others):
         process.kill()
@@ -108,8 +110,16 @@ def restart(*others: launch.Process) -> str:
     return verify()
 
 
+def register_during(fault: Callable[[], Change]) -> str:
+    change = fault()
+    change.await_vacancy()
+    for subject in list(registered):
+        register(subject)
+    return f"{broker.finish(change)}, {verify()}"
+
+
 (jar,) = (CACHE / "lib/app").glob("*.jar")
 play(
     f"apicurio-registry {jar.stem.rpartition('-')[2]}",
-    {"schemas": schemas, "kill-restart": restart, "kill-all": lambda: restart(broker)},
+    {"schemas": schemas, **broker.faults(register_during), "kill-restart": restart, "kill-all": lambda: restart(broker)},
 )

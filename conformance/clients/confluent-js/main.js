@@ -1,5 +1,6 @@
 'use strict'
 
+const fs = require('node:fs')
 const { AssertionError } = require('node:assert/strict')
 const { setTimeout: sleep } = require('node:timers/promises')
 const { librdkafkaVersion, KafkaJS } = require('@confluentinc/kafka-javascript')
@@ -13,7 +14,7 @@ const security = process.env.TLS_CA && {
   'sasl.username': process.env.SASL_USER,
   'sasl.password': process.env.SASL_PASSWORD,
 }
-const kafka = new Kafka({ ...security, kafkaJS: { brokers: [process.env.BOOTSTRAP], logLevel: logLevel.NOTHING } })
+const kafka = new Kafka({ ...security, kafkaJS: { brokers: process.env.BOOTSTRAP.split(','), logLevel: logLevel.NOTHING } })
 
 // Options that the kafkajs-style API lacks are passed as librdkafka properties.
 const producer = (given, settings = {}) =>
@@ -21,17 +22,18 @@ const producer = (given, settings = {}) =>
 
 // Periodically pauses the broker for longer than the request timeout, so that the client reconnects.
 function unreliable() {
-  const broker = Number(process.env.BROKER_PID)
+  const pidFile = process.env.BROKER_PID_FILE
   let hung = 0
   const disturb = async n => {
-    if (!broker || n % 900 !== 600) return
+    if (!pidFile || n % 900 !== 600) return
+    const broker = Number(fs.readFileSync(pidFile, 'utf8'))
     process.kill(broker, 'SIGSTOP')
     await sleep(1200)
     process.kill(broker, 'SIGCONT')
     hung++
   }
   const impatient = { 'socket.timeout.ms': 500, 'socket.max.fails': 1, 'topic.metadata.refresh.interval.ms': 50 }
-  return { producer: producer({}, impatient), disturb, failures: () => hung, able: broker > 0 }
+  return { producer: producer({}, impatient), disturb, failures: () => hung, able: Boolean(pidFile) }
 }
 
 // Topics, records, groups and offsets; configs are not in this admin client. Cases C-90, C-91.

@@ -122,5 +122,12 @@ def compacted() -> str:
 
 play(
     f"connect-runtime {jar_version('connect-runtime')}",
-    {"source": source, "kill": kill, "zombie": zombie, "kill-all": kill_all, "compacted": compacted},
+    {
+        "source": source,
+        **broker.faults_in_transaction("left", workers, feed, verify),
+        "kill": kill,
+        "zombie": zombie,
+        "kill-all": kill_all,
+        "compacted": compacted,
+    },
 )

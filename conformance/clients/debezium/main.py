@@ -4,8 +4,7 @@ import json
 from typing import NamedTuple
 
 import postgres
-import launch
-from frameworks.broker import Broker, Record
+from frameworks.broker import Broker, Killable, Record
 from frameworks.connect import Worker
 from frameworks.process import Process, java, properties
 from frameworks.scenarios import check, each_once, jar_version, play
@@ -80,7 +79,7 @@ class Capture:
         each_once("changes", self.changes, map(change_of, seen))
         return f"{len(self.changes)} changes"
 
-    def interrupt(self, worker: Process, *others: launch.Process) -> str:
+    def interrupt(self, worker: Process, *others: Killable) -> str:
         aborted_before = broker.aborted(self.topic)
         broker.pause_in_transaction(self.topic, [worker], self.feed)
         for process in (*others, worker):
@@ -127,6 +126,7 @@ play(
     f"debezium {jar_version('debezium-embedded')} postgresql {postgres.VERSION}",
     {
         "embedded": embedded,
+        **broker.faults_in_transaction(orders.topic, [engine], orders.feed, lambda: orders.verify(engine)),
         "embedded-kill-restart": lambda: orders.interrupt(engine),
         "embedded-kill-all": lambda: orders.interrupt(engine, broker),
         "embedded-compacted": embedded_compacted,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -85,9 +86,11 @@ func markers(a *app) string {
 }
 
 func admin(a *app) string {
-	brokers, err := a.adm.ListBrokers(a)
-	a.ok(err)
-	a.equal("brokers", len(brokers), 1)
+	a.eventually("brokers", func() any {
+		brokers, err := a.adm.ListBrokers(a)
+		a.ok(err)
+		return fmt.Sprint(len(brokers))
+	}, os.Getenv("BROKERS"))
 	adminTopics(a)
 	adminGroups(a)
 	return "topics, configs, partitions, records, groups, offsets"

@@ -25,7 +25,7 @@ const (
 
 var (
 	run   = fmt.Sprintf("%08x", rand.Uint32())
-	seeds = kgo.SeedBrokers(os.Getenv("BOOTSTRAP"))
+	seeds = kgo.SeedBrokers(strings.Split(os.Getenv("BOOTSTRAP"), ",")...)
 )
 
 var scenarios = []struct {

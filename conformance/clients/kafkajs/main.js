@@ -13,7 +13,7 @@ const security = process.env.TLS_CA && {
 }
 const settings = {
   ...security,
-  brokers: [process.env.BOOTSTRAP],
+  brokers: process.env.BOOTSTRAP.split(','),
   logLevel: logLevel.NOTHING,
   retry: { initialRetryTime: 50, retries: 20 },
 }

@@ -6,7 +6,7 @@ import faust
 
 application = faust.App(
     "faust",
-    broker=f"kafka://{sys.argv[1]}",
+    broker=[f"kafka://{address}" for address in sys.argv[1].split(",")],
     datadir=sys.argv[2],
     topic_partitions=1,
     web_enabled=False,

@@ -5,12 +5,14 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from importlib.metadata import version
 from pathlib import Path
 
 from frameworks.broker import Broker, Record
 from frameworks.process import Process
 from frameworks.scenarios import CACHE, WAIT_S, WORK, play, same, until
+from members import Change
 
 HERE = Path(__file__).parent
 SHORTEST = {
@@ -28,15 +30,29 @@ def changelog(name: str) -> str:
     return topic
 
 
+applications = {
+    name: Process(name, [sys.executable, HERE / f"{name}_table.py", broker.address, WORK / name])
+    for name in ("quix", "faust")
+}
+
+
+def tell(name: str, do: str, key: str, value: int = 0) -> int:
+    """Returns the number of answers that there will be with this one."""
+    answered = len(broker.read(f"{name}-values"))
+    command = json.dumps({"do": do, "key": key, "value": value}).encode()
+    broker.write(f"{name}-commands", [Record(0, key.encode(), command)])
+    return answered + 1
+
+
+def answer(name: str, count: int) -> object:
+    return json.loads(broker.read_at_least(f"{name}-values", count, [applications[name]])[-1].value)["value"]
+
+
 def restores(name: str) -> str:
-    state = WORK / name
-    application = Process(name, [sys.executable, HERE / f"{name}_table.py", broker.address, state])
+    state, application = WORK / name, applications[name]
 
     def ask(do: str, key: str, value: int = 0) -> object:
-        answered = len(broker.read(f"{name}-values"))
-        command = json.dumps({"do": do, "key": key, "value": value}).encode()
-        broker.write(f"{name}-commands", [Record(0, key.encode(), command)])
-        return json.loads(broker.read_at_least(f"{name}-values", answered + 1, [application])[-1].value)["value"]
+        return answer(name, tell(name, do, key, value))
 
     broker.create(f"{name}-commands", 1)
     broker.create(f"{name}-values", 1)
@@ -54,7 +70,6 @@ def restores(name: str) -> str:
     same("the changelog", [(4, True), (5, False)], [(one.offset, bool(one.value)) for one in broker.read(topic)])
     application.start()
     same("the restored table", [4, None, None], [ask("get", key) for key in "abc"])
-    application.stop()
     return "6 records compacted to 2"
 
 
@@ -70,13 +85,29 @@ def faust() -> str:
 
 
 def kafka_go() -> str:
-    offsets = subprocess.check_output([CACHE / "reader", broker.address, changelog("quix")], text=True).split()
+    command = [CACHE / "reader", broker.address, changelog("quix")]
+    offsets = subprocess.check_output(command, text=True).split()
     same("the delivered offsets", ["4", "5"], offsets)
     return "2 records, each once"
+
+
+def answer_during(fault: Callable[[], Change]) -> str:
+    """Both applications have a command to work on when the leader changes."""
+    for application in applications.values():
+        application.pause()
+    counts = {name: tell(name, "get", "a") for name in applications}
+    change = fault()
+    change.await_vacancy()
+    for application in applications.values():
+        application.resume()
+    figures = broker.finish(change)
+    for name, count in counts.items():
+        same(f"the answer of {name}", 4, answer(name, count))
+    return figures
 
 
 KAFKA_GO = re.search(r"kafka-go v(\S+)", (HERE / "reader" / "go.mod").read_text())[1]
 play(
     f"quixstreams {version('quixstreams')} faust-streaming {version('faust-streaming')} kafka-go {KAFKA_GO}",
-    {"quix": quix, "kafka-go": kafka_go, "faust": faust},
+    {"quix": quix, "kafka-go": kafka_go, "faust": faust, **broker.faults(answer_during)},
 )

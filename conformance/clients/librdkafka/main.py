@@ -8,6 +8,7 @@ import sys
 import threading
 import time
 import uuid
+from pathlib import Path
 
 import confluent_kafka
 from confluent_kafka import (OFFSET_BEGINNING, Consumer, ConsumerGroupTopicPartitions, IsolationLevel, KafkaError,
@@ -274,14 +275,15 @@ def timeout():
 
 def idempotence():
     """Pauses the broker past the request timeout, so that the client reconnects and retries. Case C-61."""
-    topic, broker = make_topic("idempotence", 3), os.environ.get("BROKER_PID")
+    topic, pid_file = make_topic("idempotence", 3), os.environ.get("BROKER_PID_FILE")
     delivered, failures, again = [], [], [0]
 
     def hang(failure, message):
         (failures if failure else delivered).append(failure or message.value())
-        if len(delivered) in (1000, 3000, 5000) and broker:
-            os.kill(int(broker), signal.SIGSTOP)
-            threading.Timer(1.2, os.kill, (int(broker), signal.SIGCONT)).start()
+        if len(delivered) in (1000, 3000, 5000) and pid_file:
+            broker = int(Path(pid_file).read_text())
+            os.kill(broker, signal.SIGSTOP)
+            threading.Timer(1.2, os.kill, (broker, signal.SIGCONT)).start()
 
     def count(statistics):
         again[0] = max(again[0], sum(node["txretries"] for node in json.loads(statistics)["brokers"].values()))
@@ -295,7 +297,7 @@ def idempotence():
     expect("records not written", producer.flush(60), 0)
     expect("failed deliveries", failures, [])
     expect("records", read(topic, partitions=3), [[str(n) for n in range(part, 6000, 3)] for part in range(3)])
-    expect("batches were sent again", again[0] > 0, bool(broker))
+    expect("batches were sent again", again[0] > 0, bool(pid_file))
     return f"6000 records, {again[0]} batches sent again"
 
 
@@ -361,8 +363,7 @@ def admin_groups():
 
 
 def administration():
-    cluster = admin.describe_cluster().result(WAIT_S)
-    expect("nodes", len(cluster.nodes), 1)
+    eventually("nodes", lambda: len(admin.describe_cluster().result(WAIT_S).nodes), int(os.environ["BROKERS"]))
     admin_topics()
     admin_groups()
     return "topics, configs, partitions, records, groups, offsets"

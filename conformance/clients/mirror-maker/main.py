@@ -1,14 +1,16 @@
 """MirrorMaker copies a topic that has aborted transactions. The copy must equal what was committed."""
 
 import time
+from collections.abc import Callable
 
 import launch
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
-from frameworks.broker import Broker, Record
+from frameworks.broker import Broker, Killable, Record
 from frameworks.connect import SOURCE_SETTINGS, WORKER_SETTINGS
 from frameworks.process import Process, java, properties
 from frameworks.scenarios import WAIT_S, check, each_once, jar_version, play, same, until
+from members import Change
 
 TOPIC = "orders"
 COPY = f"source.{TOPIC}"
@@ -105,7 +107,17 @@ def group_offsets() -> str:
     return f"at the end of {len(originals)} records in both"
 
 
-def interrupt(*processes: launch.Process) -> str:
+def lose_source(fault: Callable[[], Change]) -> str:
+    """The source's leader changes while MirrorMaker has records left to read."""
+    mirror.pause()
+    feed()
+    change = fault()
+    change.await_vacancy()
+    mirror.resume()
+    return f"{source.finish(change)}, {verify()}"
+
+
+def interrupt(*processes: Killable) -> str:
     aborted_before = target.aborted(COPY)
     target.pause_in_transaction(COPY, [mirror], feed)
     for process in processes:
@@ -124,6 +136,8 @@ play(
         "copy": copy,
         "group-offsets": group_offsets,
         "topic-changes": topic_changes,
+        **target.faults_in_transaction(COPY, [mirror], feed, verify),
+        **{f"source-{name}": scenario for name, scenario in source.faults(lose_source).items()},
         "kill-restart": lambda: interrupt(mirror),
         "kill-all": lambda: interrupt(source, target, mirror),
     },

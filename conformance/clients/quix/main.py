@@ -7,8 +7,7 @@ from collections import Counter
 from importlib.metadata import version
 from pathlib import Path
 
-import launch
-from frameworks.broker import Broker, Record
+from frameworks.broker import Broker, Killable, Record
 from frameworks.process import Process
 from frameworks.scenarios import WAIT_S, WORK, check, each_once, play, same
 
@@ -51,7 +50,7 @@ def totals() -> str:
     return verify()
 
 
-def interrupt(*processes: launch.Process, wipe: bool) -> str:
+def interrupt(*processes: Killable, wipe: bool) -> str:
     aborted_before = broker.aborted("totals")
     broker.pause_in_transaction("totals", [application], feed)
     for process in processes:
@@ -75,6 +74,7 @@ play(
     f"quixstreams {version('quixstreams')}",
     {
         "totals": totals,
+        **broker.faults_in_transaction("totals", [application], feed, verify),
         "kill-restart": lambda: interrupt(application, wipe=False),
         "kill-all": lambda: interrupt(broker, application, wipe=True),
         "compacted": compacted,

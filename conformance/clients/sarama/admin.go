@@ -3,14 +3,17 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/IBM/sarama"
 )
 
 func admin(a *app) string {
-	nodes, _, err := a.adm.DescribeCluster()
-	a.ok(err)
-	a.equal("brokers", len(nodes), 1)
+	a.eventually("brokers", func() any {
+		nodes, _, err := a.adm.DescribeCluster()
+		a.ok(err)
+		return fmt.Sprint(len(nodes))
+	}, os.Getenv("BROKERS"))
 	adminTopics(a)
 	adminGroups(a)
 	return "topics, configs, partitions, records, groups, offsets"

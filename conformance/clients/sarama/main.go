@@ -23,7 +23,7 @@ const (
 
 var (
 	run     = fmt.Sprintf("%08x", rand.Uint32())
-	brokers = []string{os.Getenv("BOOTSTRAP")}
+	brokers = strings.Split(os.Getenv("BOOTSTRAP"), ",")
 )
 
 var scenarios = []struct {

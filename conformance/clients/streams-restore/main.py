@@ -7,8 +7,7 @@ import time
 from collections import Counter, defaultdict
 from itertools import accumulate, pairwise
 
-import launch
-from frameworks.broker import Broker, Record
+from frameworks.broker import Broker, Killable, Record
 from frameworks.process import Process, java
 from frameworks.scenarios import WORK, check, each_once, jar_version, play, same, until
 
@@ -101,7 +100,7 @@ def windows_and_joins() -> str:
     return verify()
 
 
-def wipe(*others: launch.Process) -> str:
+def wipe(*others: Killable) -> str:
     """Kills both instances in a transaction, and starts them with empty state folders."""
     aborted_before = broker.aborted("customer-totals")
     broker.pause_in_transaction("customer-totals", instances, feed)
@@ -142,5 +141,10 @@ def compacted() -> str:
 
 play(
     f"kafka-streams {jar_version('kafka-streams')}",
-    {"windows-and-joins": windows_and_joins, "wipe": wipe, "compacted": compacted},
+    {
+        "windows-and-joins": windows_and_joins,
+        **broker.faults_in_transaction("customer-totals", instances, feed, verify),
+        "wipe": wipe,
+        "compacted": compacted,
+    },
 )

@@ -1,15 +1,17 @@
-"""A broker that a stack owns, and what librdkafka sees of its topics."""
+"""A broker or a cluster that a stack owns, and what librdkafka sees of its topics."""
 
 import os
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
-from typing import Any, NamedTuple
+from functools import partial
+from typing import Any, NamedTuple, Protocol
 
 import launch
 from checks import CheckFailed
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
+from members import Change, Cluster
 
 from frameworks.process import Process
 from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
@@ -41,17 +43,67 @@ def _record_of(message: Any) -> Record:
     return Record(message.partition(), *contents, message.offset())
 
 
-class Broker(launch.Broker):
-    """It takes settings from the environment too, so that a stack can be run with others."""
+class Killable(Protocol):
+    """A process, or all brokers."""
+
+    def start(self) -> None: ...
+    def kill(self) -> None: ...
+
+
+class Broker:
+    """A single node, or three brokers in a run with --cluster.
+
+    It takes settings from the environment too, so that a stack can be run with others.
+    """
 
     def __init__(self, name: str = "broker") -> None:
         settings = ["topics.compaction_check_interval_ms=500"]
-        super().__init__([os.environ["BROKER_BIN"]], WORK / name, WORK / f"{name}.log", settings, os.environ)
+        program, place = os.environ["BROKER_BIN"], WORK / name
+        self.cluster = Cluster(program, place, settings) if os.environ["BROKERS"] != "1" else None
+        self._servers = self.cluster or launch.Broker([program], place, WORK / f"{name}.log", settings, os.environ)
         self._client: dict[str, Any] = {"bootstrap.servers": self.address}
 
+    @property
+    def address(self) -> str:
+        """The bootstrap servers, which in a cluster are its present followers."""
+        return self._servers.address
+
     def start(self) -> None:
-        super().start()
+        self._servers.start()
         self.admin = AdminClient(self._client)
+
+    def kill(self) -> None:
+        self._servers.kill()
+
+    def check_alive(self) -> None:
+        self._servers.check_alive()
+
+    def faults(self, play: Callable[[Callable[[], Change]], str]) -> dict[str, Callable[[], str]]:
+        """The two scenarios that a cluster adds. `play` gets the function that begins the fault."""
+        if not self.cluster:
+            return {}
+        return {"leader-kill": partial(play, self.cluster.kill_leader), "handover": partial(play, self.cluster.hand_over)}
+
+    def finish(self, change: Change) -> str:
+        """Waits until another broker leads and the old leader follows."""
+        figures = change.finish()
+        change.cluster.await_whole()
+        return figures
+
+    def faults_in_transaction(
+        self, topic: str, writers: Sequence[Process], feed: Callable[[], None], verify: Callable[[], str]
+    ) -> dict[str, Callable[[], str]]:
+        """Each fault meets an open transaction of the writers, which must go on without a restart."""
+
+        def play(fault: Callable[[], Change]) -> str:
+            self.pause_in_transaction(topic, writers, feed)
+            change = fault()
+            change.await_vacancy()
+            for writer in writers:
+                writer.resume()
+            return f"{self.finish(change)}, {verify()}"
+
+        return self.faults(play)
 
     def create(self, topic: str, partitions: int, configs: Mapping[str, str] | None = None) -> None:
         self.admin.create_topics([NewTopic(topic, partitions, 1, config=dict(configs or {}))])[topic].result(WAIT_S)

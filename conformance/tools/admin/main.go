@@ -57,7 +57,7 @@ func each[T any](values []T, err error) ([]string, error) {
 func saramaCalls(bootstrap string) []call {
 	config := sarama.NewConfig()
 	config.Version = sarama.V4_0_0_0
-	admin := must(sarama.NewClusterAdmin([]string{bootstrap}, config))
+	admin := must(sarama.NewClusterAdmin(strings.Split(bootstrap, ","), config))
 	const topic = "sarama-admin"
 	return []call{
 		{"sarama CreateTopic", func() ([]string, error) {
@@ -84,7 +84,15 @@ func saramaCalls(bootstrap string) []call {
 			return []string{fmt.Sprint(len(moves))}, err
 		}},
 		{"sarama AlterPartitionReassignments", func() ([]string, error) {
-			return nil, admin.AlterPartitionReassignments(topic, [][]int32{{1}, {1}})
+			brokers, _, err := admin.DescribeCluster()
+			if err != nil {
+				return nil, err
+			}
+			var all []int32
+			for _, broker := range brokers {
+				all = append(all, broker.ID())
+			}
+			return nil, admin.AlterPartitionReassignments(topic, [][]int32{all, all})
 		}},
 		{"sarama ElectLeaders", func() ([]string, error) {
 			results, err := admin.ElectLeaders(sarama.PreferredElection, map[string][]int32{topic: {0, 1}})
@@ -128,7 +136,7 @@ func saramaCalls(bootstrap string) []call {
 }
 
 func kadmCalls(bootstrap string) []call {
-	client := must(kgo.NewClient(kgo.SeedBrokers(bootstrap)))
+	client := must(kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...)))
 	admin := kadm.NewClient(client)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	_ = cancel // the process ends with its calls

@@ -7,13 +7,15 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/segmentio/kafka-go"
 )
 
 func main() {
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: os.Args[1:2], Topic: os.Args[2], MaxWait: 200 * time.Millisecond})
+	brokers := strings.Split(os.Args[1], ",")
+	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: brokers, Topic: os.Args[2], MaxWait: 200 * time.Millisecond})
 	limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	for range 1000 {

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.IntStream;
 import kafka.admin.ConfigCommand;
 import org.apache.kafka.tools.AclCommand;
 import org.apache.kafka.tools.BrokerApiVersionsCommand;
@@ -30,6 +31,7 @@ import org.apache.kafka.tools.streams.StreamsGroupCommand;
 /** Runs a fixed list of commands and prints their output. `compare.py` compares two such transcripts. */
 public final class Transcript {
     private static final String BOOTSTRAP = System.getenv("BOOTSTRAP");
+    private static final int BROKERS = Integer.parseInt(System.getenv().getOrDefault("BROKERS", "1"));
     private static final PrintStream OUT = new PrintStream(new FileOutputStream(FileDescriptor.out), true);
 
     private Transcript() {}
@@ -125,17 +127,21 @@ public final class Transcript {
         play("kafka-reassign-partitions", reassign, "--list");
         Path plan = Files.createTempFile("plan", ".json");
         try {
-            Files.writeString(plan,
-                    "{\"version\": 1, \"partitions\": [{\"topic\": \"t\", \"partition\": 0, \"replicas\": [1]}]}");
+            List<Integer> replicas = new ArrayList<>(IntStream.rangeClosed(1, BROKERS).boxed().toList());
+            Files.writeString(plan, plan(replicas));
             play("kafka-reassign-partitions", reassign, "--execute", "--reassignment-json-file", plan.toString());
             play("kafka-reassign-partitions", reassign, "--verify", "--reassignment-json-file", plan.toString());
             play("kafka-reassign-partitions", reassign, "--cancel", "--reassignment-json-file", plan.toString());
-            Files.writeString(plan,
-                    "{\"version\": 1, \"partitions\": [{\"topic\": \"t\", \"partition\": 0, \"replicas\": [1, 2]}]}");
+            replicas.add(77);
+            Files.writeString(plan, plan(replicas));
             play("kafka-reassign-partitions", reassign, "--execute", "--reassignment-json-file", plan.toString());
         } finally {
             Files.delete(plan);
         }
+    }
+
+    private static String plan(List<Integer> replicas) {
+        return "{\"version\": 1, \"partitions\": [{\"topic\": \"t\", \"partition\": 0, \"replicas\": " + replicas + "}]}";
     }
 
     private static void groups() throws Exception {

@@ -4,6 +4,8 @@ import static conformance.Clients.COMMITTED;
 import static conformance.Clients.read;
 import static conformance.Scenarios.same;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -23,6 +25,7 @@ import org.apache.kafka.common.TopicPartition;
 final class Resending {
     private Resending() {}
 
+    private static final String PID_FILE = System.getenv("BROKER_PID_FILE");
     private static final Map<String, Object> SMALL_BATCHES = Map.of(
             "batch.size", 200, "linger.ms", 0, "max.in.flight.requests.per.connection", 5);
 
@@ -47,25 +50,25 @@ final class Resending {
 
     /**
      * The broker is stopped for longer than a request may take: the client gives the request up, connects again and
-     * sends it again, and the broker finds both when it goes on. Needs the broker's process.
+     * sends it again, and the broker finds both when it goes on. Needs the broker's process. In a cluster the
+     * pause is longer than the lease, so the request goes to the next leader, and the paused one must not store it.
      */
     static void whileTheBrokerIsPaused() {
-        String broker = System.getenv("BROKER_PID");
-        if (broker == null || broker.isEmpty()) {
+        if (PID_FILE == null) {
             Scenarios.skip("resend", "the broker's process is not known");
             Scenarios.skip("resend-commit", "the broker's process is not known");
             return;
         }
-        Scenarios.scenario("resend", () -> resend(broker));
-        Scenarios.scenario("resend-commit", () -> resendCommit(broker));
+        Scenarios.scenario("resend", Resending::resend);
+        Scenarios.scenario("resend-commit", Resending::resendCommit);
     }
 
-    private static String resend(String broker) throws Exception {
+    private static String resend() throws Exception {
         String topic = Clients.topic("resend", 1);
         double retries;
         try (Producer<String, String> producer = impatient(Map.of())) {
             acknowledged(send(producer, topic, 0, 50));
-            List<Future<RecordMetadata>> sent = paused(broker, () -> send(producer, topic, 50, 200));
+            List<Future<RecordMetadata>> sent = paused(() -> send(producer, topic, 50, 200));
             acknowledged(sent);
             retries = producer.metrics().entrySet().stream()
                     .filter(metric -> metric.getKey().name().equals("record-retry-total")
@@ -79,14 +82,14 @@ final class Resending {
     }
 
     /** A retried EndTxn is applied once and succeeds (C-16). */
-    private static String resendCommit(String broker) throws Exception {
+    private static String resendCommit() throws Exception {
         String topic = Clients.topic("resend-commit", 1);
         try (Producer<String, String> producer = impatient(Map.of("transactional.id", topic))) {
             producer.initTransactions();
             for (int n = 0; n < 2; n++) {
                 producer.beginTransaction();
                 Clients.put(producer, topic, 0, "value-" + n);
-                paused(broker, () -> {
+                paused(() -> {
                     producer.commitTransaction();
                     return null;
                 });
@@ -107,7 +110,8 @@ final class Resending {
     }
 
     /** Runs the action while the broker is paused for 2.5 seconds. */
-    private static <T> T paused(String broker, Callable<T> action) throws Exception {
+    private static <T> T paused(Callable<T> action) throws Exception {
+        String broker = Files.readString(Path.of(PID_FILE)).strip();
         Thread on = new Thread(() -> {
             try {
                 TimeUnit.MILLISECONDS.sleep(2500);

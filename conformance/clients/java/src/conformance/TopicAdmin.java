@@ -1,10 +1,12 @@
 package conformance;
 
 import static conformance.Clients.admin;
+import static conformance.Scenarios.BROKERS;
 import static conformance.Scenarios.check;
 import static conformance.Scenarios.refused;
 import static conformance.Scenarios.same;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.admin.Admin;
@@ -40,8 +42,12 @@ final class TopicAdmin {
     static String topics() throws Exception {
         String name = Clients.named("topic");
         try (Admin admin = admin()) {
+            // A leader that was paused joins again.
+            Scenarios.until(
+                    BROKERS + " nodes",
+                    Duration.ofSeconds(30),
+                    () -> admin.describeCluster().nodes().get().size() == BROKERS);
             DescribeClusterResult cluster = admin.describeCluster();
-            same(1, cluster.nodes().get().size(), "nodes");
             check(!cluster.clusterId().get().isEmpty(), "the cluster has an id");
 
             NewTopic topic = new NewTopic(name, 2, (short) 1).configs(Map.of("retention.ms", "86400000"));
@@ -51,12 +57,17 @@ final class TopicAdmin {
             check(admin.listTopics().names().get().contains(name), "made, and not listed");
             refused(TopicExistsException.class, () -> create(admin, name, 1, 1));
             refused(InvalidPartitionsException.class, () -> create(admin, name + "-none", 0, 1));
-            refused(InvalidReplicationFactorException.class, () -> create(admin, name + "-three", 1, 3));
+            if (BROKERS < 3) {
+                refused(InvalidReplicationFactorException.class, () -> create(admin, name + "-three", 1, 3));
+            } else {
+                create(admin, name + "-three", 1, 3);
+                same(3, described(admin, name + "-three").partitions().get(0).replicas().size(), "replicas");
+            }
             refused(InvalidTopicException.class, () -> create(admin, "not a name", 1, 1));
 
             TopicDescription described = described(admin, name);
             same(2, described.partitions().size(), "partitions");
-            same(1, described.partitions().get(1).isr().size(), "replicas in sync");
+            same(BROKERS, described.partitions().get(1).isr().size(), "replicas in sync");
             check(described.partitions().get(1).leader() != null, "a partition without a leader");
 
             admin.createPartitions(Map.of(name, NewPartitions.increaseTo(4))).all().get();
@@ -158,7 +169,7 @@ final class TopicAdmin {
                 strict.seek(partition, 2);
                 refused(OffsetOutOfRangeException.class, () -> {
                     for (int n = 0; n < 20; n++) {
-                        strict.poll(java.time.Duration.ofMillis(500));
+                        strict.poll(Duration.ofMillis(500));
                     }
                 });
             }

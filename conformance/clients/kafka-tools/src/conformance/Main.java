@@ -1,6 +1,7 @@
 package conformance;
 
 import static conformance.Scenarios.BOOTSTRAP;
+import static conformance.Scenarios.BROKERS;
 import static conformance.Scenarios.RUN;
 import static conformance.Scenarios.check;
 import static conformance.Scenarios.same;
@@ -75,7 +76,8 @@ public final class Main {
         for (String api : List.of("Produce(0)", "Fetch(1)", "EndTxn(26)", "WriteTxnMarkers(27)", "ListGroups(16)")) {
             check(usable.stream().anyMatch(line -> line.startsWith(api)), api + " is not usable: " + printed);
         }
-        return usable.size() + " kinds of request";
+        same((long) BROKERS, printed.stream().filter(line -> line.contains("(id: ")).count(), "brokers");
+        return usable.size() / BROKERS + " kinds of request";
     }
 
     private static String topics() throws Exception {

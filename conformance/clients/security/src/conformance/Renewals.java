@@ -5,7 +5,6 @@ import static conformance.Scenarios.check;
 import static conformance.Scenarios.same;
 
 import java.io.InputStream;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.StandardCopyOption;
 import java.security.KeyStore;
@@ -13,13 +12,17 @@ import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.common.Node;
 
 /** Sessions and certificates are renewed while transactions run without a pause. */
 final class Renewals {
@@ -52,7 +55,7 @@ final class Renewals {
     static String certificateExchange() throws Exception {
         try (Application scram = new Application("app-exchange", Map.of());
                 Application mutual = new Application("client-exchange", Logins.certificate("first"))) {
-            same(certificate("first", "server.crt"), served(), "the certificate before the exchange");
+            same(Set.of(certificate("first", "server.crt")), served(), "the certificate before the exchange");
             return "2 exchanges, " + underLoad(List.of(scram, mutual), () -> {
                 Files.move(Files.createSymbolicLink(FILES.resolve("next"), FILES.resolve("second/certs")),
                         FILES.resolve("current"), StandardCopyOption.ATOMIC_MOVE);
@@ -66,7 +69,7 @@ final class Renewals {
     }
 
     private static void awaitCertificate(String folder) throws Exception {
-        Certificate expected = certificate(folder, "server.crt");
+        Set<Certificate> expected = Set.of(certificate(folder, "server.crt"));
         Scenarios.until("the " + folder + " certificate is served", Duration.ofSeconds(60), () -> served().equals(expected));
         Application.once("app-trusts-" + folder,
                 Map.of("ssl.truststore.location", FILES.resolve(folder + "/certs/ca.crt").toString()));
@@ -102,8 +105,19 @@ final class Renewals {
         return transactions + " transactions, none failed, no connection closed";
     }
 
+    /** The certificates of all brokers. */
+    private static Set<Certificate> served() throws Exception {
+        Set<Certificate> served = new HashSet<>();
+        try (Admin admin = Admin.create(Connection.settings())) {
+            for (Node broker : admin.describeCluster().nodes().get()) {
+                served.add(servedBy(broker));
+            }
+        }
+        return served;
+    }
+
     /** The certificate that a new connection gets. The context is new each time, so no session is resumed. */
-    private static Certificate served() throws Exception {
+    private static Certificate servedBy(Node broker) throws Exception {
         KeyStore roots = KeyStore.getInstance("PKCS12");
         roots.load(null, null);
         for (String folder : List.of("first", "second")) {
@@ -113,8 +127,7 @@ final class Renewals {
         trust.init(roots);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, trust.getTrustManagers(), null);
-        URI broker = URI.create("//" + Scenarios.BOOTSTRAP);
-        try (var socket = (SSLSocket) context.getSocketFactory().createSocket(broker.getHost(), broker.getPort())) {
+        try (var socket = (SSLSocket) context.getSocketFactory().createSocket(broker.host(), broker.port())) {
             socket.startHandshake();
             return socket.getSession().getPeerCertificates()[0];
         }

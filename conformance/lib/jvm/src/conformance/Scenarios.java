@@ -14,6 +14,8 @@ import java.util.concurrent.TimeoutException;
 public final class Scenarios {
     public static final String BOOTSTRAP = System.getenv("BOOTSTRAP");
 
+    public static final int BROKERS = Integer.parseInt(System.getenv().getOrDefault("BROKERS", "1"));
+
     /** Keeps the names of this run apart from those of an earlier one on the same broker. */
     public static final String RUN = Long.toString(System.currentTimeMillis(), 36);
 
