@@ -8,8 +8,8 @@ import re
 import yaml
 
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-# Matches thresholds in whole seconds. The fractional fsync threshold is not scaled.
-SECONDS = re.compile(r"(oncelog_\w*_seconds[\w:]*(?:\[\w+\])?\)* [<>] )(\d+)(?![\d.])")
+# Matches thresholds in whole seconds. The fractional fsync threshold is not scaled, nor is a number of changes.
+SECONDS = re.compile(r"(?<!changes\(cluster:)(oncelog_\w*_seconds[\w:]*(?:\[\w+\])?\)* [<>] )(\d+)(?![\d.])")
 # A window must cover at least two scrapes.
 LEAST_WINDOW_S = 4
 

@@ -39,14 +39,15 @@ def three_brokers(program: str, folder: pathlib.Path) -> Iterator[list[Broker]]:
 
 
 class Screen:
-    """What the dashboards show, with all brokers selected."""
+    """What the dashboards show, with all brokers selected. Titles are those of the broker dashboard."""
 
     def __init__(self, prometheus: Prometheus) -> None:
         self.prometheus = prometheus
         self.queries = {
             panel["title"]: boards.filled(panel["targets"][0]["expr"], rate_interval=RATE)
-            for _, board in boards.dashboards()
+            for name, board in boards.dashboards()
             for panel, _ in boards.queries(board)
+            if name == "broker"
         }
 
     def ask(self, query: str) -> list[dict[str, Any]]:
@@ -109,7 +110,8 @@ def passed(what: str, wrong: object = None) -> None:
 
 
 def follow(program: str, members: list[Broker], screen: Screen) -> None:
-    until("the demo commits", lambda: (screen.value("Commit ratio") or 0) > 0, TIMEOUT_S)
+    commits = 'oncelog_transactions_completed_total{outcome="commit"} > 0'
+    until("the demo commits", lambda: screen.ask(commits), TIMEOUT_S)
     load.make_topic(members[1].address, "forgotten")
     hanging = load.producer(members[1].address, "forgetful", 900_000)
     hanging.begin_transaction()
@@ -117,7 +119,7 @@ def follow(program: str, members: list[Broker], screen: Screen) -> None:
     stalled = f'ALERTS{{alertname="{STALLED}",alertstate="firing",topic="forgotten"}}'
     until(f"{STALLED} fires", lambda: screen.ask(stalled), TIMEOUT_S)
     # The single node has no topics.
-    topics, since = sum(not name.startswith("__") for name in hanging.list_topics(timeout=30).topics), time.time()
+    topics, since = len(hanging.list_topics(timeout=30).topics), time.time()
 
     def shows(what: str, running: list[Broker], former: Broker | None) -> Broker:
         leader = screen.settles(running, topics, former)
