@@ -53,8 +53,7 @@ impl RequestedTopic {
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: MetadataRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
-    let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
-    let placement = Placement::on(ctx, response.brokers.iter().map(|broker| broker.node_id).collect());
+    let ((mut response, placement), rights) = (cluster(ctx, call), call.rights(ctx));
     response.topics = match select_topics(&request, call.version) {
         TopicSelection::Invalid => {
             return call.encode(&invalid_response(request, codes.of(Some(Refusal::InvalidRequest))));
@@ -102,17 +101,20 @@ pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
     Ok(partitions.saturating_mul(PARTITION_BYTES))
 }
 
-/// Describes the brokers.
-pub(super) fn cluster(ctx: &Ctx, call: &Call) -> MetadataResponse {
+/// Describes the brokers, and returns those of every partition.
+pub(super) fn cluster(ctx: &Ctx, call: &Call) -> (MetadataResponse, Placement) {
+    let (serving, lingering) = nodes::with_lingering(ctx, call);
+    let placement = Placement::on(ctx, serving.iter().map(|node| node.id).collect());
     let identity = ctx.broker.identity();
     let node = BrokerId(identity.node_id);
     let broker = |Node { id, host, port, rack }| {
         MetadataResponseBroker::default().with_node_id(id).with_host(host).with_port(port.into()).with_rack(rack)
     };
-    MetadataResponse::default()
-        .with_brokers(nodes::all(ctx, call).into_iter().map(broker).collect())
+    let response = MetadataResponse::default()
+        .with_brokers(serving.into_iter().chain(lingering).map(broker).collect())
         .with_cluster_id(Some(StrBytes::from_string(identity.cluster_id.clone())))
-        .with_controller_id(node)
+        .with_controller_id(node);
+    (response, placement)
 }
 
 /// The topics that the principal may describe.

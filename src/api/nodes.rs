@@ -5,6 +5,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
 use super::ctx::{Call, Ctx};
+use crate::runtime::cluster::Description;
 
 /// A broker, with its address on the listener that received the request (M-209).
 pub(super) struct Node {
@@ -21,23 +22,33 @@ pub(super) struct Placement {
     pub(super) incarnation: i32,
 }
 
-/// Returns this broker, and then the followers that serve this listener and can forward.
+/// Returns this broker, and then the followers that serve this listener.
 pub(super) fn all(ctx: &Ctx, call: &Call) -> Vec<Node> {
+    with_lingering(ctx, call).0
+}
+
+/// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as replicas.
+pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
     let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
-    let view = ctx.broker.leadership().map(|leadership| leadership.membership.view());
-    let rack = ctx.config.cluster.rack.as_deref().filter(|_| view.is_some()).map(text);
-    let followers = view.iter().flat_map(|view| view.followers()).filter_map(|(member, contact)| {
-        let address = contact
-            .listener(call.peer.listener.as_str())
-            .filter(|_| member.node != id.0 && !member.condition.is_isolated)?;
-        let rack = contact.rack.as_deref().map(text);
-        Some(Node { id: BrokerId(member.node), host: text(&address.host), port: address.port, rack })
-    });
-    std::iter::once(Node { id, host: text(host), port, rack }).chain(followers).collect()
+    let own = Node { id, host: text(host), port, rack: None };
+    let Some(leadership) = ctx.broker.leadership() else { return (vec![own], Vec::new()) };
+    let (view, own) =
+        (leadership.membership.view(), Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own });
+    let other = |member: &Description| Node::of(member, call).filter(|node| node.id != id);
+    let followers = view.members.iter().filter(|member| member.serves()).filter_map(other);
+    (std::iter::once(own).chain(followers).collect(), view.lingering.iter().filter_map(other).collect())
 }
 
 pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {
     all(ctx, call).iter().map(|node| node.id).collect()
+}
+
+impl Node {
+    fn of(member: &Description, call: &Call) -> Option<Self> {
+        let contact = member.contact.as_ref()?;
+        let (address, rack) = (contact.listener(call.peer.listener.as_str())?, contact.rack.as_deref().map(text));
+        Some(Self { id: BrokerId(member.node), host: text(&address.host), port: address.port, rack })
+    }
 }
 
 impl Placement {

@@ -109,20 +109,25 @@ impl SharedJournal for Journal {
                 session.commit(Query::Renew, &[&me.node, &me.writer, &Unlogged(&me.body), &leads]).await?;
             }
             let rows = session.rows(Query::Roster, &[]).await?;
-            let mut members = Vec::new();
+            let (mut members, mut absent) = (Vec::new(), Vec::new());
             for row in &rows {
                 // Without members, the join leaves one row with the cluster's columns alone.
                 if let Some(node) = row.try_get(2)? {
-                    members.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
+                    let list = if row.try_get(5)? { &mut members } else { &mut absent };
+                    list.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
                 }
             }
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
-            Ok(Roster { members, halted: cluster.try_get(0)?, has_synchronous_standby: cluster.try_get(1)? })
+            Ok(Roster { members, absent, halted: cluster.try_get(0)?, has_synchronous_standby: cluster.try_get(1)? })
         })
     }
 
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
         self.call(async |session| session.commit(Query::Withdraw, &[&node, &writer]).await.map(drop))
+    }
+
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+        self.call(async |session| session.commit(Query::Forget, &[&node]).await.map(drop))
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

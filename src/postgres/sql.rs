@@ -65,6 +65,7 @@ pub(super) enum Query {
     Renew,
     Roster,
     Withdraw,
+    Forget,
     Halt,
     Facts,
 }
@@ -78,6 +79,7 @@ impl Query {
             Self::Contains => &[Type::INT8, Type::INT8],
             Self::Renew => &[Type::INT4, Type::INT8, Type::BYTEA, Type::BOOL],
             Self::Withdraw => &[Type::INT4, Type::INT8],
+            Self::Forget => &[Type::INT4],
             Self::Halt => &[Type::TEXT],
         }
     }
@@ -111,18 +113,20 @@ impl Query {
                 WHERE $4 OR old.writer = excluded.writer OR old.seen <= {expiry}"
             ),
             Self::Roster => format!(
-                "SELECT halted, current_setting('synchronous_standby_names') <> '', node, writer, body
-                FROM oncelog.cluster LEFT JOIN oncelog.broker ON seen > {expiry} ORDER BY node"
+                "SELECT halted, current_setting('synchronous_standby_names') <> '', node, writer, body, seen > {expiry}
+                FROM oncelog.cluster LEFT JOIN oncelog.broker ON true ORDER BY node"
             ),
-            Self::Withdraw => "DELETE FROM oncelog.broker WHERE node = $1 AND writer = $2
-                RETURNING set_config('synchronous_commit', 'off', true)"
-                .to_owned(),
+            Self::Withdraw => format!("UPDATE oncelog.broker SET seen = '-infinity' WHERE node = $1 AND writer = $2 {UNAWAITED}"),
+            Self::Forget => format!("DELETE FROM oncelog.broker WHERE node = $1 AND seen <= {expiry} {UNAWAITED}"),
             // This writes even if there is a reason already, so that it waits until the standby has that one.
             Self::Halt => "UPDATE oncelog.cluster SET halted = coalesce(halted, $1)".to_owned(),
             Self::Facts => FACTS.to_owned(),
         }
     }
 }
+
+/// Nothing depends on the change, so it waits neither for the disk nor for the standby.
+const UNAWAITED: &str = "RETURNING set_config('synchronous_commit', 'off', true)";
 
 const FACTS: &str = "
     SELECT NOT pg_is_in_recovery(), current_setting('transaction_read_only')::bool,

@@ -1,5 +1,7 @@
 //! The first part of a broker's life in cluster mode: it follows until it may lead.
 
+use std::io::IoSlice;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
@@ -14,7 +16,12 @@ use crate::runtime::cluster::{Candidacy, Candidate, Contact, Membership, Warming
 use crate::store::StoreError;
 use crate::store::cluster::members::advises_restore;
 use crate::store::cluster::{Follower, Limits, Mirror, Setup, Writer};
+use crate::store::disk::read_file;
+use crate::store::names::{CACHE, CHUNKS};
+use crate::store::os_disk::OsDisk;
 
+/// The file beside the cache's chunks that holds the writer number of its process.
+const WRITER: &str = "writer";
 const START_RETRY_MS: u64 = 1_000;
 /// Each holds a piece in memory.
 const DOWNLOAD_THREADS: usize = 3;
@@ -52,6 +59,21 @@ pub(super) struct Member {
     pub(super) is_leaving: Arc<AtomicBool>,
 }
 
+/// Returns the writer of the last process in this directory. That process has ended, because the directory is locked.
+fn predecessor(data_dir: &Path) -> Option<i64> {
+    let path = Path::new(CACHE).join(CHUNKS).join(WRITER);
+    let bytes = OsDisk::existing(data_dir).and_then(|disk| read_file(&disk, &path, 8)).ok()?;
+    bytes.try_into().map(i64::from_be_bytes).ok()
+}
+
+/// Frees the node id of a process that could not withdraw. A failure only makes a broker wait until that row expires.
+fn succeed(mut follower: Follower, setup: &Setup, predecessor: Option<i64>) -> Follower {
+    let note = setup.cache.create(&Path::new(CHUNKS).join(WRITER));
+    drop(note.and_then(|file| file.write_at(&[IoSlice::new(&setup.writer.to_be_bytes())], 0)));
+    predecessor.into_iter().for_each(|writer| drop(follower.withdraw(writer)));
+    follower
+}
+
 impl Member {
     /// Follows until this broker's claim is confirmed. This blocks, perhaps for as long as the process lives.
     pub(super) fn follow(&self, back_ends: BackEnds) -> Result<Arc<Writer>, NoLead> {
@@ -67,6 +89,7 @@ impl Member {
     fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
         let Self { config, clock, metrics, membership, .. } = self;
         let (connect, objects) = (metered_journal(connect, metrics, clock), metered_objects(objects, metrics, clock));
+        let predecessor = predecessor(&config.data_dir);
         let setup = BackEnds { connect, objects }.setup(config, &config.data_dir, clock).map_err(StartError)?;
         let (timing, contact) = (Arc::clone(membership.timing()), Some(self.contact.clone()));
         let setup = Setup { timing, contact, has_download_threads: true, ..setup };
@@ -76,7 +99,7 @@ impl Member {
                     metrics.set_halted(advises_restore(&why));
                     membership.set_status(&why);
                 }
-                started => return Ok(started?),
+                started => return Ok(succeed(started?, &setup, predecessor)),
             }
             setup.timing.pause(START_RETRY_MS);
         }

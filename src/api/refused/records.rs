@@ -112,7 +112,7 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
         }
     };
     let topics: Vec<_> = topics.into_iter().map(|topic| topic.with_error_code(code)).collect();
-    unless_empty(topics, |topics| call.encode(&metadata::cluster(ctx, call).with_topics(topics)))
+    unless_empty(topics, |topics| call.encode(&metadata::cluster(ctx, call).0.with_topics(topics)))
 }
 
 pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {

@@ -318,7 +318,11 @@ pub(super) fn check_brokers(brokers: &[i32], defaults: &Defaults) -> Result<(), 
     let node_id = defaults.node_id;
     match brokers {
         [only] if *only == node_id => Ok(()),
-        [_, ..] if defaults.replication == Replication::Cluster && brokers.iter().all(|id| *id >= 0) => Ok(()),
+        [_, ..] if defaults.replication == Replication::Cluster => {
+            let distinct: SortedSet<&i32> = brokers.iter().filter(|id| **id >= 0).collect();
+            let wrong = || bad_assignment("A partition is assigned to a broker twice, or to a negative id.".to_owned());
+            if distinct.len() == brokers.len() { Ok(()) } else { Err(wrong()) }
+        }
         [] => Err(bad_assignment("A partition is assigned to no broker.".to_owned())),
         _ => match brokers.iter().find(|broker| **broker != node_id) {
             Some(unknown) => Err(bad_assignment(format!("The broker {unknown} is not registered."))),

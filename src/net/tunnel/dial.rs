@@ -57,12 +57,14 @@ impl Dialer {
             loop {
                 let view = self.membership.view_when(|view| view.lead == Lead::Own || view.leader().is_some()).await;
                 if view.lead == Lead::Own {
-                    return Reached::Itself;
+                    return Ok(Reached::Itself);
                 }
+                // The client does better to try its next address at once.
+                contact_of(&view)?;
                 why = "the leader does not answer".to_owned();
                 tokio::select! {
                     dialed = self.dial(&view, hello) => match dialed {
-                        Ok(stream) => return Reached::Leader(Box::new(Tunnel { stream, lead: view.lead })),
+                        Ok(stream) => return Ok(Reached::Leader(Box::new(Tunnel { stream, lead: view.lead }))),
                         Err(failure) => why = failure,
                     },
                     () = self.lead_ends(view.lead) => {}
@@ -71,12 +73,11 @@ impl Dialer {
             }
         };
         let reached = timeout_at(deadline, reaching).await;
-        reached.map_err(|_| self.membership.unreached().unwrap_or(why))
+        reached.unwrap_or_else(|_| Err(self.membership.unreached().unwrap_or(why)))
     }
 
     async fn dial(&self, view: &View, hello: &Hello) -> Result<ClientStream<TcpStream>, String> {
-        let contact = view.leader().and_then(|leader| leader.contact.as_ref());
-        let contact = contact.ok_or("the leader runs an older release, which takes no forwarded requests")?;
+        let contact = contact_of(view)?;
         self.greet(contact, hello).await.map_err(|error| unreachable(contact, &error))
     }
 
@@ -109,6 +110,11 @@ impl Dialer {
             drop(timeout(pause, self.lead_ends(view.lead)).await);
         }
     }
+}
+
+fn contact_of(view: &View) -> Result<&Contact, &'static str> {
+    let contact = view.leader().and_then(|leader| leader.contact.as_ref());
+    contact.ok_or("the leader runs an older release, which takes no forwarded requests")
 }
 
 fn unreachable(leader: &Contact, error: &io::Error) -> String {

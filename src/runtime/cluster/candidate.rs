@@ -24,13 +24,19 @@ pub struct Candidate {
     /// When a journal that has stayed silent may be claimed.
     claim_mono_ms: i64,
     announce_mono_ms: i64,
-    /// Once this group is read, the member's lease lasts until this time.
-    renewal: Option<(i64, i64)>,
+    renewal: Option<Renewal>,
     lag_ms: i64,
     metrics: Arc<Metrics>,
     status: String,
     /// What the last roster has shown: the advice for a halt, or that another process has this node id.
     obstacle: Option<Obstacle>,
+}
+
+/// Once the `last` group is read, the member is up to date until this time. With a row, that is its lease.
+struct Renewal {
+    last: i64,
+    end_mono_ms: i64,
+    has_row: bool,
 }
 
 enum Obstacle {
@@ -71,7 +77,8 @@ impl Candidate {
 
     /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
     pub fn withdraw(mut self) -> Result<(), Unavailable> {
-        self.follower.withdraw()
+        let (_, writer) = self.follower.mirror().member();
+        self.follower.withdraw(writer)
     }
 
     /// After an error the process must restart.
@@ -154,8 +161,9 @@ impl Candidate {
     /// Returns whether the member's condition differs from that in its row.
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
-        if let Some((_, end)) = self.renewal.take_if(|(last, _)| *last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
-            self.membership.renew(end);
+        if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
+            self.membership.set_current_until(renewal.end_mono_ms);
+            renewal.has_row.then(|| self.membership.renew(renewal.end_mono_ms));
         }
         let (view, (_, writer)) = (self.membership.view(), self.follower.mirror().member());
         let own = view.members.iter().find(|member| member.writer == writer);
@@ -188,8 +196,8 @@ impl Candidate {
         };
         self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
         if self.renewal.is_none() && roster.halted.is_none() {
-            let lease_ms = if has_row { self.lease_ms.min(MEMBER_MS) } else { 0 };
-            self.renewal = Some((self.follower.journal_end()?, now.mono_ms + lease_ms));
+            let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
+            self.renewal = Some(Renewal { last: self.follower.journal_end()?, end_mono_ms, has_row });
         }
         Ok(())
     }

@@ -117,8 +117,12 @@ impl Leadership {
         let answer = self.writer.announce(Condition { standing: Standing::Warm, ..Condition::default() });
         let roster = answer.iter().next();
         report(self.writer.mirror(), roster, &self.membership, metrics);
-        if roster.is_some() {
-            self.settling.check(&self.writer, &self.membership.view().members);
+        if let Some(roster) = roster {
+            let view = self.membership.view();
+            self.settling.check(&self.writer, &view.members);
+            let gone = roster.absent.iter().find(|row| view.lingering.iter().all(|member| member.node != row.node));
+            // After a failure the row is found again.
+            gone.into_iter().for_each(|row| drop(self.writer.forget(row.node)));
         }
         // The ports go by this lease until recovery has ended.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));

@@ -10,14 +10,19 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
+use crate::engine::SortedMap;
 use crate::metrics::Metrics;
 use crate::runtime::readiness::Readiness;
 use crate::store::cluster::Timing;
+use crate::store::cluster::backend::Roster;
 use crate::store::cluster::members::{Contact, Description, Standing};
 use crate::store::meta::ClientRules;
 
 /// How long a follower holds a request while it reaches no leader.
 pub const HOLD_MS: i64 = 8_000;
+/// How long Metadata still has the address of a broker that serves no more. librdkafka forgets a broker that one response
+/// lacks, and then waits for ever if that was its group's coordinator. Admin clients ask every listed broker, so this must end.
+pub const LINGER_MS: i64 = 60_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Lead {
@@ -35,6 +40,8 @@ pub struct View {
     pub lead: Lead,
     /// By node id.
     pub members: Arc<[Description]>,
+    /// The brokers that have not served for less than [`LINGER_MS`], as far as this one has seen.
+    pub lingering: Arc<[Description]>,
     /// Whether the ports for clients should be open. They stay so.
     pub is_open: bool,
 }
@@ -55,8 +62,12 @@ impl View {
 pub struct Membership {
     timing: Arc<dyn Timing>,
     view: watch::Sender<View>,
+    /// Since when each broker with a row has not served.
+    away: Mutex<SortedMap<i32, i64>>,
     rules: Mutex<Option<Arc<ClientRules>>>,
     lease_end_mono_ms: AtomicI64,
+    /// Until when a follower counts as up to date. One without a row of its own has this, but no lease.
+    current_until_mono_ms: AtomicI64,
     lease_passed: Notify,
     /// What the broker is doing or waiting for, while it does not serve.
     pub status: Arc<Mutex<String>>,
@@ -73,8 +84,10 @@ impl Membership {
         Self {
             timing,
             view: watch::Sender::default(),
+            away: Mutex::default(),
             rules: Mutex::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),
+            current_until_mono_ms: AtomicI64::new(i64::MIN),
             lease_passed: Notify::new(),
             status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
@@ -116,8 +129,13 @@ impl Membership {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
     }
 
-    pub(super) fn set_members(&self, members: Vec<Description>) {
-        self.view.send_modify(|view| view.members = members.into());
+    pub(super) fn set_members(&self, roster: &Roster) {
+        let (members, now_ms, mut away) = (Description::all(roster), self.timing.now().mono_ms, self.away.lock());
+        let mut idle: Vec<Description> = members.iter().filter(|member| !member.serves()).cloned().collect();
+        idle.extend(roster.absent.iter().filter_map(Description::of));
+        *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
+        idle.retain(|member| away.get(&member.node).is_some_and(|since_ms| now_ms - since_ms < LINGER_MS));
+        self.view.send_modify(|view| (view.members, view.lingering) = (members.into(), idle.into()));
     }
 
     pub(super) fn open(&self) {
@@ -137,9 +155,12 @@ impl Membership {
         self.lease_end_mono_ms.fetch_max(end_mono_ms, Ordering::Release);
     }
 
-    /// Whether a follower has ever been up to date. One without a row of its own gets a lease that has passed already.
-    pub(super) fn has_read_journal(&self) -> bool {
-        self.lease_end_mono_ms.load(Ordering::Acquire) > i64::MIN
+    pub(super) fn set_current_until(&self, mono_ms: i64) {
+        self.current_until_mono_ms.store(mono_ms, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_current(&self) -> bool {
+        self.timing.now().mono_ms < self.current_until_mono_ms.load(Ordering::Relaxed)
     }
 
     pub fn has_lease(&self) -> bool {
@@ -210,8 +231,8 @@ impl Membership {
 
     /// For a broker that does not lead yet.
     pub fn set_gauges(&self, metrics: &Metrics) {
-        let is_warm = self.has_read_journal() && self.is_warm() && (self.has_lease() || !self.view().is_open);
-        metrics.set_following(is_warm && self.lead() != Lead::Recovering, self.unreached().is_some());
+        let is_warm = self.is_current() && self.is_warm() && self.lead() != Lead::Recovering;
+        metrics.set_following(is_warm, self.unreached().is_some());
         metrics.set_ready(self.readiness().ready);
     }
 

@@ -73,6 +73,10 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.withdraw(node, writer)
     }
 
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+        self.inner.forget(node)
+    }
+
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
         self.inner.halt(reason)
     }

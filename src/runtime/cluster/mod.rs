@@ -19,7 +19,7 @@ use std::time::Duration;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use leadership::{Leadership, Upkeep};
-pub use membership::{HOLD_MS, Lead, Membership, View};
+pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, View};
 pub use metered::{metered_journal, metered_objects};
 pub use warming::{PASS_MS, Warming};
 
@@ -72,7 +72,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
     });
     if let Some(roster) = roster {
-        membership.set_members(Description::all(roster));
+        membership.set_members(roster);
         metrics.set_roster(roster.members.len(), roster.halted.is_some(), roster.has_synchronous_standby);
     }
 }

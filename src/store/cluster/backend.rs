@@ -56,6 +56,8 @@ pub struct Member {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Roster {
     pub members: Vec<Member>,
+    /// The rows that have expired or were withdrawn, and are not forgotten yet.
+    pub absent: Vec<Member>,
     pub halted: Option<String>,
     /// Whether commits wait for a standby, as far as the server's settings tell.
     pub has_synchronous_standby: bool,
@@ -98,8 +100,11 @@ pub trait SharedJournal: Send {
     /// caller `leads`. Without `me`, this only reads.
     fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable>;
 
-    /// Removes the row of a member that stops, unless another writer has it by now.
+    /// Lets the row of a member that has stopped expire now, unless another writer has it.
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable>;
+
+    /// Removes a row if it has expired.
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable>;
 
     /// Halts the cluster. An earlier reason is kept.
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable>;

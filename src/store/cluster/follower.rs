@@ -144,8 +144,9 @@ impl Follower {
         announce(&mut *self.chain.journal, &self.mirror.setup, (false, self.chain.confirmed.number), condition)
     }
 
-    pub fn withdraw(&mut self) -> Result<(), Unavailable> {
-        self.chain.journal.withdraw(self.mirror.setup.node, self.mirror.setup.writer)
+    /// Withdraws the row of this process, or of an earlier one with its node id.
+    pub fn withdraw(&mut self, writer: i64) -> Result<(), Unavailable> {
+        self.chain.journal.withdraw(self.mirror.setup.node, writer)
     }
 
     /// Asks for the number of the journal's last group. An empty read does not show it, because a table may be trimmed.

@@ -140,6 +140,11 @@ impl Description {
         all
     }
 
+    /// Whether clients can use it.
+    pub fn serves(&self) -> bool {
+        self.leads || self.condition.standing > Standing::Joining && !self.condition.is_isolated
+    }
+
     /// One word for an operator.
     pub fn role(&self) -> &'static str {
         if self.leads { "leader" } else { "follower" }

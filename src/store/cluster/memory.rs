@@ -263,19 +263,37 @@ impl SharedJournal for MemJournal {
     fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
         let mut database = self.call()?;
         let now_ms = database.now_ms;
-        database.members.retain(|_, (_, seen_ms)| now_ms - *seen_ms < MEMBER_MS);
-        let may_write =
-            |me: &&Member| leads || database.members.get(&me.node).is_none_or(|(it, _)| it.writer == me.writer);
-        if let Some(me) = me.filter(may_write) {
+        let is_taken =
+            |me: &Member, (it, seen_ms): &(Member, i64)| it.writer != me.writer && now_ms - seen_ms < MEMBER_MS;
+        if let Some(me) = me.filter(|me| leads || !database.members.get(&me.node).is_some_and(|row| is_taken(me, row)))
+        {
             database.members.insert(me.node, (me.clone(), now_ms));
         }
         let halted = database.identity.as_ref().ok_or_else(|| unavailable("empty database"))?.halted.clone();
-        let members = database.members.values().map(|(member, _)| member.clone()).collect();
-        Ok(Roster { members, halted, has_synchronous_standby: true })
+        let rows = |is_live: bool| {
+            let rows = database.members.values().filter(|(_, seen_ms)| (now_ms - seen_ms < MEMBER_MS) == is_live);
+            rows.map(|(member, _)| member.clone()).collect()
+        };
+        Ok(Roster { members: rows(true), absent: rows(false), halted, has_synchronous_standby: true })
     }
 
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
-        self.call().map(|mut database| database.members.retain(|id, (it, _)| (*id, it.writer) != (node, writer)))
+        let mut database = self.call()?;
+        let expired_ms = database.now_ms - MEMBER_MS;
+        database
+            .members
+            .get_mut(&node)
+            .filter(|(it, _)| it.writer == writer)
+            .into_iter()
+            .for_each(|row| row.1 = expired_ms);
+        Ok(())
+    }
+
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+        let mut database = self.call()?;
+        let now_ms = database.now_ms;
+        database.members.retain(|id, (_, seen_ms)| *id != node || now_ms - *seen_ms < MEMBER_MS);
+        Ok(())
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

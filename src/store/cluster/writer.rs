@@ -285,6 +285,11 @@ impl Writer {
         self.control.lock().withdraw(self.mirror.setup.node, self.mirror.setup.writer)
     }
 
+    /// Removes the row of a broker that has been gone for long.
+    pub fn forget(&self, node: i32) -> Result<(), Unavailable> {
+        self.control.lock().forget(node)
+    }
+
     /// Sends the claim from which on the cluster writes `format`. Releases that lack it stop there.
     pub fn raise_format(&self, format: u8) -> io::Result<()> {
         let mut state = self.mirror.state.lock();

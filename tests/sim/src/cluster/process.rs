@@ -12,13 +12,15 @@ use crate::run::mount;
 use crate::store::cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
+use crate::store::cluster::members::Contact;
 use crate::store::cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
-use crate::store::cluster::{Limits, Setup, Timing, Writer};
+use crate::store::cluster::{FORMAT, Limits, Setup, Timing, Writer};
 use crate::store::faults::Operation;
 use crate::store::mem_disk::MemDisk;
 
 /// Why a leader ends that the simulator has killed.
 pub const KILLED: &str = "the process is killed";
+pub(super) const LEASE_MS: i64 = 2_000;
 
 #[derive(Default)]
 pub(super) struct SimTiming(Mutex<Now>);
@@ -40,6 +42,11 @@ impl Timing for SimTiming {
 #[derive(Clone)]
 pub struct Process {
     pub cache: MemDisk,
+    pub(super) node: i32,
+    /// The highest format of its release.
+    pub(super) format: u8,
+    /// A read returns at most this many groups, as if they were large.
+    pub(super) groups_per_read: usize,
     number: i64,
     journal: MemJournal,
     objects: MemObjects,
@@ -67,7 +74,8 @@ impl Process {
         limits: Limits,
     ) -> Self {
         let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
-        Self { cache: MemDisk::default(), number, journal, objects, timing, limits, life: Arc::default() }
+        let (cache, life, groups_per_read) = (MemDisk::default(), Arc::default(), usize::MAX);
+        Self { cache, node: 1, format: FORMAT, groups_per_read, number, journal, objects, timing, limits, life }
     }
 
     pub(super) fn setup(&self) -> Setup {
@@ -78,10 +86,12 @@ impl Process {
             cache: Arc::new(self.cache.clone()),
             cache_root: mount(&self.cache),
             timing: self.timing.clone(),
-            node: 1,
+            node: self.node,
             writer: self.number,
             fresh_id: super::ID.to_owned(),
             limits: self.limits,
+            format: self.format,
+            contact: Some(Contact { lease_ms: LEASE_MS, ..Contact::default() }),
             has_download_threads: false,
         }
     }
@@ -143,7 +153,7 @@ impl SharedJournal for Process {
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
-        self.journal.read(after)
+        Ok(self.journal.read(after)?.into_iter().take(self.groups_per_read).collect())
     }
 
     fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
@@ -166,6 +176,10 @@ impl SharedJournal for Process {
 
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
         self.journal.withdraw(node, writer)
+    }
+
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+        self.journal.forget(node)
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
