@@ -101,6 +101,7 @@ class Copier:
     def __init__(self, bootstrap, source, target):
         self.bootstrap, self.source, self.target = bootstrap, source, target
         self.commits = self.aborts = self.restarts = 0
+        self.last_commit, self.longest_pause_s = None, 0.0
 
     def begin(self):
         producer = transactional(self.bootstrap, f"copier-{self.target}")
@@ -111,7 +112,7 @@ class Copier:
         return producer, consumer
 
     def turn(self, producer, consumer, count):
-        messages = [m for m in consumer.consume(AT_ONCE, 0.5) if not m.error()]
+        messages = [m for m in consumer.consume(AT_ONCE, 0.05) if not m.error()]
         if not messages:
             return 0
         producer.begin_transaction()
@@ -132,6 +133,8 @@ class Copier:
             return 0
         producer.commit_transaction(STEP_S)
         self.commits += 1
+        now = time.monotonic()
+        self.last_commit, self.longest_pause_s = now, max(self.longest_pause_s, now - (self.last_commit or now))
         return len(messages)
 
     def run(self, fed, end):
@@ -203,7 +206,8 @@ def loop(bootstrap, until):
     copying.start()
     print("running", flush=True)
     while not pathlib.Path(until).exists() and copying.is_alive():
-        time.sleep(0.1)
+        print(f"commits: {copier.commits}", flush=True)
+        time.sleep(0.5)
     feeding.set()
     feeder.join()
     ended.set()
@@ -215,7 +219,7 @@ def loop(bootstrap, until):
     exactly(read(bootstrap, source), numbers(fed["sent"]), source)
     exactly(read(bootstrap, target), numbers(fed["sent"]), target)
     done = f"{copier.commits} transactions committed, {copier.aborts} aborted, {copier.restarts} restarts"
-    print(f"{fed['sent']} records copied, each once; {done}")
+    print(f"{fed['sent']} records copied, each once; {done}; longest pause {copier.longest_pause_s:.1f} s")
 
 
 def main():
