@@ -63,7 +63,7 @@ const KAFKA_STORAGE_ERROR: i16 = 56;
 
 #[derive(Clone, Default)]
 pub(crate) struct MemBackEnds {
-    journal: MemJournal,
+    pub(crate) journal: MemJournal,
     pub(crate) objects: MemObjects,
 }
 

@@ -34,6 +34,7 @@ mod large_fetches;
 mod late_end_txn;
 mod limits;
 mod listeners;
+mod members;
 mod names;
 mod operators;
 mod process;

@@ -2,11 +2,13 @@
 //!
 //! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
-//! `losses.rs` a database that loses confirmed groups, and `schedule.rs` when claims and checkpoints are due.
+//! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
+//! leases, warming and formats.
 
 pub mod answers;
 pub mod files;
 pub mod losses;
+pub mod members;
 mod moving;
 mod process;
 pub mod schedule;
@@ -17,6 +19,7 @@ use std::sync::Arc;
 
 use crate::dice::Dice;
 use crate::engine::Now;
+use crate::runtime::cluster::Membership;
 use crate::runtime::harness::{Db, Harness};
 use crate::store::StoreError;
 use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
@@ -169,10 +172,15 @@ impl Cluster {
 
     pub fn set_time(&self, now: Now) {
         self.timing.set(now);
+        self.journal.set_time(now.mono_ms);
     }
 
     pub fn leader(&mut self) -> &mut Leader {
         self.leader.as_mut().expect("a leader")
+    }
+
+    fn membership(&self) -> Arc<Membership> {
+        Arc::new(Membership::new(self.timing.clone()))
     }
 
     fn process(&mut self) -> Process {

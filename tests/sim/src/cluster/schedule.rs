@@ -6,7 +6,7 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::process::Process;
+use super::process::{LEASE_MS, Process};
 use super::{Cluster, KILLED, Rates};
 use crate::config::Config;
 use crate::engine::Now;
@@ -18,7 +18,6 @@ use crate::store::cluster::{ClusterDisk, Writer};
 use crate::store::disk::{Disk, File, read_file};
 
 const TICK_MS: i64 = 200;
-const LEASE_MS: i64 = 2_000;
 const SCHEDULE: Schedule = Schedule { interval_ms: 4_000, journal_bytes: 1 << 20, history_ms: 20_000 };
 const PATH: &str = "t-0/0.log";
 
@@ -34,7 +33,7 @@ struct World {
     metrics: Arc<Metrics>,
     now: Now,
     leader: Option<Leader>,
-    candidates: Vec<(Candidate, Process)>,
+    candidates: Vec<(Box<Candidate>, Process)>,
     /// The file as it was confirmed. Each tick of a leader adds a byte.
     confirmed: Vec<u8>,
     is_database_away: bool,
@@ -112,7 +111,7 @@ impl World {
             assert_eq!(read_file(&disk, path, u64::MAX).unwrap(), self.confirmed);
             disk.open(path)
         };
-        let leadership = Arc::new(Leadership::new(writer, &self.config.cluster));
+        let leadership = Arc::new(Leadership::new(writer, self.cluster.membership(), &self.config.cluster));
         let checkpointer = Checkpointer::new(Arc::clone(&leadership), SCHEDULE, Arc::clone(&self.metrics), self.now);
         self.leader = Some(Leader { leadership, checkpointer, file: file.unwrap() });
     }
@@ -120,7 +119,10 @@ impl World {
     fn start_candidates(&mut self) {
         while self.candidates.len() < 2 {
             let (follower, process) = self.cluster.start_follower().expect("a broker that starts");
-            self.candidates.push((Candidate::new(*follower, LEASE_MS, Arc::clone(&self.metrics), self.now), process));
+            self.candidates.push((
+                Candidate::new(*follower, self.cluster.membership(), LEASE_MS, Arc::clone(&self.metrics)),
+                process,
+            ));
         }
     }
 

@@ -1,7 +1,9 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, files, losses, schedule};
-use oncelog_sim::known_bugs::{Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_RUNS};
+use oncelog_sim::cluster::{answers, files, losses, members, schedule};
+use oncelog_sim::known_bugs::{
+    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
+};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
 use oncelog_sim::{compaction, points};
@@ -78,14 +80,23 @@ fn claims_and_checkpoints_come_in_time() {
 }
 
 #[test]
+fn members_keep_their_leases_their_caches_and_their_format() {
+    let (seeds, mut checked) = (seeds(20), 0);
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || checked += members::run(seed))));
+    say(&format!("cluster members, seeds {seeds:?}: {checked} answered changes checked on a follower"));
+    assert!(seeds.count() < 20 || checked > 0);
+}
+
+#[test]
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 4] = [
+    let plays: [(Bugs, Play, u64); 5] = [
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
         (&OF_CLUSTER_LOSSES, |_, bug| violation_of(bug, losses::run), 1),
+        (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(bug, || _ = members::run(seed)), 100),
     ];
     let mut unseen = Vec::new();
     for (bugs, play, within) in plays {
