@@ -52,7 +52,8 @@ def late(stage: Stage) -> None:
     service.settings.append("transactions.max_timeout_ms=1000")
     service.restart()
     stage.begins()
-    stage.fires(survives=True)
+    # The cause does not survive a restart, which begins the grace period again.
+    stage.fires()
     stage.follow(cases=["The state is Ongoing"])
     stage.clears()
     del hanging
