@@ -168,13 +168,15 @@ class Change:
         until(f"node {self.old.node} no longer leads", is_over, TIMEOUT_S)
 
     def finish(self) -> str:
-        """Waits for the next leader, starts a killed one again as a follower, and says what happened."""
+        """Waits for the next leader, and says what happened."""
         if self._asking:
             said, _ = self._asking.communicate(timeout=TIMEOUT_S)
             if self._asking.returncode:
                 raise CheckFailed(f"the hand-over failed: {said}")
         new = self.cluster.leader(other_than=self.old)
-        took_s = time.monotonic() - self._began
+        return f"node {self.old.node} to {new.node} in {time.monotonic() - self._began:.1f} s"
+
+    def revive(self) -> None:
+        """Starts a killed leader as a follower. Call it after the client has gone on, which must not depend on it."""
         if not self._asking:
             self.old.spawn()
-        return f"node {self.old.node} to {new.node} in {took_s:.1f} s"

@@ -92,6 +92,7 @@ class Faults(threading.Thread):
         self.completed_before = 0
         self.watch.publish()
         self._await_work(1, False, f"after the {name}")
+        change.revive()
         self.done[name] = during, figures
 
     def run(self) -> None:

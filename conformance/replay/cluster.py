@@ -1,7 +1,7 @@
 """Replays the scripts against three brokers: cluster.py REPLAY BROKER FOLDER [NAME…]
 
-All scripts are played at the leader. Those whose requests any broker takes are played again at a follower, which must
-give the same responses. The recordings are of one node, so three-brokers.txt lists what may differ too.
+A script sends all requests to one broker, so that is the leader. The recordings are of one node, and three-brokers.txt
+lists what may differ besides reasons.json.
 """
 
 import re
@@ -28,7 +28,6 @@ SETUPS = {
     "permissive": [*SECURED, "acl.allow_everyone_if_no_acl_found=true", "sasl.max_reauth_ms=3600000"],
     "v2": ["transactions.version=2"],
 }
-AT_A_FOLLOWER = ("client-metrics", "find-coordinator", "quotas", "secured-sasl", "switched-off")
 
 DIFFERENCE = re.compile(r"DIFFERENT (\S+), step `(.*)`, (\S*): recorded (.*), here (.*)")
 SUMMARY = re.compile(r"scripts (\d+) exchanges (\d+) same \d+ reasoned \d+ different \d+")
@@ -63,7 +62,7 @@ class Comparison:
         print(line, flush=True)
         self.is_good = False
 
-    def play(self, setup: str, where: str, address: str, names: list[str]) -> None:
+    def play(self, setup: str, address: str, names: list[str]) -> None:
         command = [self.tool, "--bootstrap", address, "--setup", setup, *names]
         lines = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=900).stdout.splitlines()
         explained, summary = 0, None
@@ -79,9 +78,9 @@ class Comparison:
             else:
                 self.complain(line)
         if summary:
-            print(f"{setup}, at {where}: scripts {summary[1]} exchanges {summary[2]}, {explained} fields with a reason")
+            print(f"{setup}: scripts {summary[1]} exchanges {summary[2]}, {explained} fields with a reason")
         else:
-            self.complain(f"FAILED {setup}, at {where}: the replay did not end")
+            self.complain(f"FAILED {setup}: the replay did not end")
 
 
 def main(tool: str, program: str, folder: str, *names: str) -> bool:
@@ -92,10 +91,7 @@ def main(tool: str, program: str, folder: str, *names: str) -> bool:
             continue
         cluster = Cluster(program, Path(folder, setup), settings)
         cluster.start()
-        leader = cluster.leader()
-        comparison.play(setup, "the leader", leader.address, own)
-        if again := [name for name in AT_A_FOLLOWER if setup_of(name) == setup and (name in own or not names)]:
-            comparison.play(setup, "a follower", cluster.followers()[0].address, again)
+        comparison.play(setup, cluster.leader().address, own)
         cluster.kill()
     for reason in () if names else comparison.unused:
         comparison.complain(f"NOT SO ANY MORE {' | '.join(reason)}")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import launch
 from checks import CheckFailed
-from frameworks.broker import Broker, Killable
+from frameworks.broker import Broker, Killable, outlast
 from frameworks.process import Process
 from frameworks.rest import Response, call
 from frameworks.scenarios import CACHE, WORK, check, play, same, until
@@ -115,7 +115,7 @@ def register_during(fault: Callable[[], Change]) -> str:
     change.await_vacancy()
     for subject in list(registered):
         register(subject)
-    return f"{broker.finish(change)}, {verify()}"
+    return outlast(change, verify)
 
 
 (jar,) = (CACHE / "lib/app").glob("*.jar")

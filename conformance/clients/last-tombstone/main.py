@@ -9,7 +9,7 @@ from collections.abc import Callable
 from importlib.metadata import version
 from pathlib import Path
 
-from frameworks.broker import Broker, Record
+from frameworks.broker import Broker, Record, outlast
 from frameworks.process import Process
 from frameworks.scenarios import CACHE, WAIT_S, WORK, play, same, until
 from members import Change
@@ -100,10 +100,13 @@ def answer_during(fault: Callable[[], Change]) -> str:
     change.await_vacancy()
     for application in applications.values():
         application.resume()
-    figures = broker.finish(change)
-    for name, count in counts.items():
-        same(f"the answer of {name}", 4, answer(name, count))
-    return figures
+
+    def verify() -> str:
+        for name, count in counts.items():
+            same(f"the answer of {name}", 4, answer(name, count))
+        return f"{len(counts)} answers"
+
+    return outlast(change, verify)
 
 
 KAFKA_GO = re.search(r"kafka-go v(\S+)", (HERE / "reader" / "go.mod").read_text())[1]

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import launch
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
-from frameworks.broker import Broker, Killable, Record
+from frameworks.broker import Broker, Killable, Record, outlast
 from frameworks.connect import SOURCE_SETTINGS, WORKER_SETTINGS
 from frameworks.process import Process, java, properties
 from frameworks.scenarios import WAIT_S, check, each_once, jar_version, play, same, until
@@ -114,7 +114,7 @@ def lose_source(fault: Callable[[], Change]) -> str:
     change = fault()
     change.await_vacancy()
     mirror.resume()
-    return f"{source.finish(change)}, {verify()}"
+    return outlast(change, verify)
 
 
 def interrupt(*processes: Killable) -> str:

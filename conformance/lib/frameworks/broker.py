@@ -50,6 +50,14 @@ class Killable(Protocol):
     def kill(self) -> None: ...
 
 
+def outlast(change: Change, verify: Callable[[], str]) -> str:
+    """Verifies the framework's work on the next leader, and only then lets a killed broker come back."""
+    figures = f"{change.finish()}, {verify()}"
+    change.revive()
+    change.cluster.await_whole()
+    return figures
+
+
 class Broker:
     """A single node, or three brokers in a run with --cluster.
 
@@ -84,12 +92,6 @@ class Broker:
             return {}
         return {"leader-kill": partial(play, self.cluster.kill_leader), "handover": partial(play, self.cluster.hand_over)}
 
-    def finish(self, change: Change) -> str:
-        """Waits until another broker leads and the old leader follows."""
-        figures = change.finish()
-        change.cluster.await_whole()
-        return figures
-
     def faults_in_transaction(
         self, topic: str, writers: Sequence[Process], feed: Callable[[], None], verify: Callable[[], str]
     ) -> dict[str, Callable[[], str]]:
@@ -101,7 +103,7 @@ class Broker:
             change.await_vacancy()
             for writer in writers:
                 writer.resume()
-            return f"{self.finish(change)}, {verify()}"
+            return outlast(change, verify)
 
         return self.faults(play)
 

@@ -99,6 +99,8 @@ final class Job {
             Thread.sleep(3);
             since++;
             if (fail && COMPLETED.get() >= 4 && since >= 20 && FAILED.compareAndSet(false, true)) {
+                // On a busy machine, the records would otherwise still be in the producer, with nothing to roll back.
+                Thread.sleep(2000);
                 throw new IllegalStateException("on purpose");
             }
             return value;

@@ -76,7 +76,7 @@ public final class Main {
         for (String api : List.of("Produce(0)", "Fetch(1)", "EndTxn(26)", "WriteTxnMarkers(27)", "ListGroups(16)")) {
             check(usable.stream().anyMatch(line -> line.startsWith(api)), api + " is not usable: " + printed);
         }
-        same((long) BROKERS, printed.stream().filter(line -> line.contains("(id: ")).count(), "brokers");
+        same(BROKERS, nodeIds().size(), "brokers");
         return usable.size() / BROKERS + " kinds of request";
     }
 
@@ -111,10 +111,12 @@ public final class Main {
         configure(entity, "--alter", "--delete-config", "retention.ms,max.message.bytes");
         same(List.of(), own(entity), "settings afterwards");
 
-        List<String> broker = lines(
-                Main::configCommand, "--bootstrap-server", BOOTSTRAP, "--entity-type", "brokers", "--entity-name",
-                nodeId(), "--describe", "--all");
-        check(broker.stream().anyMatch(line -> line.startsWith("log.retention.ms=")), "the broker's: " + broker);
+        for (String node : nodeIds()) {
+            List<String> broker = lines(
+                    Main::configCommand, "--bootstrap-server", BOOTSTRAP, "--entity-type", "brokers", "--entity-name",
+                    node, "--describe", "--all");
+            check(broker.stream().anyMatch(line -> line.startsWith("log.retention.ms=")), "the broker's: " + broker);
+        }
         return "";
     }
 
@@ -141,9 +143,11 @@ public final class Main {
     }
 
     /** `host:port (id: 1 rack: null) -> (` */
-    static String nodeId() throws Exception {
-        String first = lines(BrokerApiVersionsCommand::main, "--bootstrap-server", BOOTSTRAP).get(0);
-        return first.replaceAll(".*\\(id: (\\d+).*", "$1");
+    static List<String> nodeIds() throws Exception {
+        return lines(BrokerApiVersionsCommand::main, "--bootstrap-server", BOOTSTRAP).stream()
+                .filter(line -> line.contains("(id: "))
+                .map(line -> line.replaceAll(".*\\(id: (\\d+).*", "$1"))
+                .toList();
     }
 
     /** Aborted records are in the log and not in what read_committed prints. */

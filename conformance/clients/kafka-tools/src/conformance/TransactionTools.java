@@ -8,6 +8,7 @@ import static conformance.Tool.lines;
 import static conformance.Tool.row;
 import static conformance.Tool.rows;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -74,11 +75,12 @@ final class TransactionTools {
     static String findHanging() throws Exception {
         String topic = Main.topic("find-hanging", 1);
         try (Producer<String, String> producer = open(topic, "one")) {
-            String[][] searches = {
-                {"--broker-id", Main.nodeId(), "--max-transaction-timeout", "0"},
-                {"--topic", topic, "--max-transaction-timeout", "0"},
-                {"--topic", topic, "--partition", "0", "--max-transaction-timeout", "0"},
-            };
+            List<String[]> searches = new ArrayList<>();
+            for (String node : Main.nodeIds()) {
+                searches.add(new String[] {"--broker-id", node, "--max-transaction-timeout", "0"});
+            }
+            searches.add(new String[] {"--topic", topic, "--max-transaction-timeout", "0"});
+            searches.add(new String[] {"--topic", topic, "--partition", "0", "--max-transaction-timeout", "0"});
             for (String[] search : searches) {
                 List<String> printed = command(Main.with(new String[] {"find-hanging"}, search));
                 same(List.of(), rows(printed, "Topic"), "hanging transactions");
