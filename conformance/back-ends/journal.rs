@@ -21,6 +21,7 @@ pub(crate) fn all(connect: Connect<'_>) {
     check("a read ends at its limit, but returns a larger group", || large_reads(&mut *connect()));
     check("the ring turns, and a stale trim removes nothing", || ring(&mut *connect()));
     check("members, halts and a restore", || members(&mut *connect()));
+    check("a member's row is withdrawn only by its writer, and forgotten only then", || withdrawal(&mut *connect()));
     check("racing writers that trim never fork the chain", || race(connect));
 }
 
@@ -145,6 +146,32 @@ fn members(journal: &mut dyn SharedJournal) {
     journal.recreate("other", &row_at(START)).unwrap();
     assert_eq!(journal.identity(), Ok(Some(Identity { id: "other".to_owned(), halted: None })));
     assert_eq!(journal.announce(None, false).unwrap().members, []);
+}
+
+/// The present members, and the absent ones.
+fn rows(journal: &mut dyn SharedJournal) -> (Vec<Member>, Vec<Member>) {
+    journal.announce(None, false).map(|roster| (roster.members, roster.absent)).unwrap()
+}
+
+fn withdrawal(journal: &mut dyn SharedJournal) {
+    reset(journal);
+    let (first, second, twin) = (member(1, 10, "a"), member(2, 20, "b"), member(1, 11, "c"));
+    [&first, &second].into_iter().for_each(|me| drop(journal.announce(Some(me), false).unwrap()));
+    for (node, writer) in [(1, 11), (1, 20), (2, 10), (3, 10)] {
+        assert_eq!((journal.withdraw(node, writer), journal.forget(node)), (Ok(()), Ok(())));
+        assert_eq!(rows(journal), (vec![first.clone(), second.clone()], vec![]), "node {node}, writer {writer}");
+    }
+    journal.withdraw(1, 10).unwrap();
+    assert_eq!(rows(journal), (vec![second.clone()], vec![first]));
+    // The next process gets the row at once, and late calls about the last one leave it.
+    journal.announce(Some(&twin), false).unwrap();
+    assert_eq!((journal.withdraw(1, 10), journal.forget(1)), (Ok(()), Ok(())));
+    assert_eq!(rows(journal), (vec![twin.clone(), second.clone()], vec![]));
+    [(1, 11), (2, 20)].into_iter().for_each(|(node, writer)| journal.withdraw(node, writer).unwrap());
+    journal.forget(2).unwrap();
+    assert_eq!(rows(journal), (vec![], vec![twin]));
+    reset(journal);
+    assert_eq!(rows(journal), (vec![], vec![]));
 }
 
 const RACING_WRITERS: i64 = 4;

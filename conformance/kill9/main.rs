@@ -119,7 +119,7 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     let port = child::free_port();
     let broker = SocketAddr::from(([127, 0, 0, 1], port));
     let route = Route::to(&[broker]);
-    let proxy = Proxy::start(options.seed, child::free_port(), route.clone())
+    let proxy = Proxy::start(options.seed, SocketAddr::from(([127, 0, 0, 1], child::free_port())), route.clone())
         .map_err(|error| Failed::new(&error.to_string()))?;
     let mut process =
         Broker::new(&options.broker, &volume, &options.dir, port, proxy.address(), options.transaction_version);

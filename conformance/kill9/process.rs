@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -17,7 +17,9 @@ pub(crate) struct Broker {
     dir: PathBuf,
     /// The directory for the broker's log and process id. It stays writable when `dir` is full.
     notes: PathBuf,
-    port: u16,
+    address: SocketAddr,
+    /// The network namespace in which it runs, unless that is the suite's.
+    namespace: Option<PathBuf>,
     advertised: SocketAddr,
     transaction_version: i16,
     /// These variables override the usual settings.
@@ -51,7 +53,8 @@ impl Broker {
             program,
             dir,
             notes,
-            port,
+            address: SocketAddr::from(([127, 0, 0, 1], port)),
+            namespace: None,
             advertised,
             transaction_version,
             variables: Vec::new(),
@@ -61,7 +64,18 @@ impl Broker {
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.port))
+        self.address
+    }
+
+    /// Later startups and commands run in this network namespace, and listen on this host.
+    pub(crate) fn move_to(&mut self, namespace: PathBuf, host: IpAddr) {
+        self.namespace = Some(namespace);
+        self.address.set_ip(host);
+    }
+
+    /// Later startups and commands run this program.
+    pub(crate) fn set_program(&mut self, program: &Path) {
+        program.clone_into(&mut self.program);
     }
 
     pub(crate) fn starts(&self) -> u32 {
@@ -89,7 +103,10 @@ impl Broker {
 
     /// The program with this broker's settings. Successive startups cycle through journal sizes.
     pub(crate) fn command(&self) -> Command {
-        let mut command = quiet(&self.program, &self.dir);
+        let mut command = quiet(self.namespace.as_ref().map_or(&self.program, |_| Path::new("nsenter")), &self.dir);
+        if let Some(namespace) = &self.namespace {
+            command.arg(format!("--net={}", namespace.display())).arg(&self.program);
+        }
         // A developer's keys, endpoint or proxy must not lead a cluster's broker anywhere else.
         let leads_away = |name: &str| name.starts_with("AWS_") || name.to_lowercase().ends_with("_proxy");
         for (name, _) in std::env::vars().filter(|(name, _)| leads_away(name)) {

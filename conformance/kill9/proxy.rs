@@ -37,8 +37,8 @@ pub(crate) struct Proxy {
 }
 
 impl Proxy {
-    pub(crate) fn start(seed: u64, port: u16, broker: Route) -> io::Result<Self> {
-        let listener = TcpListener::bind(("127.0.0.1", port))?;
+    pub(crate) fn start(seed: u64, address: SocketAddr, broker: Route) -> io::Result<Self> {
+        let listener = TcpListener::bind(address)?;
         let address = listener.local_addr()?;
         let (connections, over) = (AtomicU64::new(0), AtomicBool::new(false));
         let network = Arc::new(Network { broker, seed, connections, over });

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::child::PATIENCE;
 use crate::dice::Dice;
 use crate::gate::Gate;
 use crate::history::{History, Topic};
@@ -39,6 +40,11 @@ impl Mode {
     /// The pause before a raw client repeats a request.
     fn retry(self) -> Duration {
         Duration::from_millis(if self == Self::Cluster { 50 } else { 10 })
+    }
+
+    /// How long a raw client repeats a request. TCP notices the end of a partition long after it.
+    fn patience(self) -> Duration {
+        if self == Self::Cluster { 3 * PATIENCE } else { PATIENCE }
     }
 
     /// How long a reader waits before it asks again.
@@ -90,7 +96,7 @@ impl Run {
     }
 
     pub(crate) fn bootstrap(&self) -> String {
-        self.proxy.first().to_string()
+        self.proxy.list()
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use kafka_protocol::protocol::Request;
 
 use super::{Client, OUTPUTS, Run, TRANSACTION_TIMEOUT_MS};
-use crate::child::{PATIENCE, now};
+use crate::child::now;
 use crate::dice::Dice;
 use crate::history::{AnomalyKind, Kind, KnownOutcome, Part, Topic, Value};
 use crate::raw;
@@ -88,8 +88,7 @@ impl<'a> Reconnecting<'a> {
     /// Sends a request once. Without a response, its outcome is unknown.
     pub(crate) fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         if self.client.is_none() {
-            let client = self.route.connect(raw::Client::try_connect);
-            self.client = client.map(|client| client.named(Some(&self.name)));
+            self.client = self.route.leader(&self.name);
         }
         match self.client.as_mut()?.try_call(version, request) {
             Ok(answer) => Some(answer),
@@ -108,7 +107,7 @@ impl<'a> Reconnecting<'a> {
         request: &R,
         code: impl Fn(&R::Response) -> i16,
     ) -> (R::Response, bool) {
-        let (began, mut lost) = (now(), false);
+        let (began, patience, mut lost) = (now(), self.run.mode.patience(), false);
         loop {
             match self.ask(version, request) {
                 None => lost = true,
@@ -120,7 +119,7 @@ impl<'a> Reconnecting<'a> {
                     }
                 }
             }
-            assert!(began.elapsed() < PATIENCE, "{}: no answer to key {} within {PATIENCE:?}", self.name, R::KEY);
+            assert!(began.elapsed() < patience, "{}: no answer to key {} within {patience:?}", self.name, R::KEY);
             std::thread::sleep(self.run.mode.retry());
         }
     }

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use super::fixture::{CACHE_BYTES, Cluster, LEASE};
 use super::load::Load;
 use super::node::FOLLOWS;
-use super::records::{self, Bulk, Open, PAIRS, TICKS};
+use super::records::{self, Bulk, Open, PADDING, PAIRS, TICKS};
 use super::{throughout, wait};
 use crate::child::now;
 use crate::dice::Dice;
@@ -24,6 +24,7 @@ use crate::raw::data::{Appended, Fetched, LATEST, fetch_request, list_offsets_re
 use crate::raw::txn::end_txn_request;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+const TOPIC_ALREADY_EXISTS: i16 = 36;
 /// Together they exceed the cache.
 const BULK_BATCHES: u32 = 76;
 /// So many rounds lie between two that read more than the cache holds.
@@ -80,7 +81,7 @@ pub(super) fn pause(cluster: &mut Cluster<'_>) {
 }
 
 /// Wakes a deposed leader with requests waiting, to which its old state would give wrong answers.
-fn wake(cluster: &Cluster<'_>, old: usize, clients: [Client; 4], committed: &Open) {
+pub(super) fn wake(cluster: &Cluster<'_>, old: usize, clients: [Client; 4], committed: &Open) {
     let mut end = None;
     wait("the new leader's end", || {
         end = records::fetch(cluster.run, (PAIRS, 0), 0).filter(|it| it.code == 0).map(|it| it.high_watermark);
@@ -198,24 +199,41 @@ pub(super) fn silent_leader(cluster: &mut Cluster<'_>) {
     assert_ne!(cluster.pairs.try_commit(&brief), 0);
 }
 
-/// The follower starts after the last write, so that its cache has no byte of any log.
-pub(super) fn cold_follower(cluster: &mut Cluster<'_>) {
-    let logs = cluster.long_or(1_000, 50);
-    cluster.start();
-    let (mut client, value) = (Client::connect(cluster.nodes[0].process.address()), "x".repeat(2_000));
-    assert_eq!(client.create_topic("wide", logs), 0);
-    let batch =
-        |part: i32| Batch { records: vec![(None, Some(format!("{part} {value}").into_bytes()))], ..Batch::plain(1) };
+pub(super) fn wide_value(part: i32) -> String {
+    format!("{part} {}", "x".repeat(2_000))
+}
+
+/// Writes a record to each log of the topic `wide`, which the first call creates.
+pub(super) fn write_wide(cluster: &Cluster<'_>, logs: i32) {
+    let mut client = None;
+    wait("a leader", || {
+        client = cluster.run.broker.leader("scenario");
+        client.is_some()
+    });
+    let mut client = client.unwrap();
+    assert!(matches!(client.create_topic("wide", logs), 0 | TOPIC_ALREADY_EXISTS));
+    let batch = |part| Batch { records: vec![(None, Some(wide_value(part).into_bytes()))], ..Batch::plain(1) };
     (0..logs).for_each(|part| wait("a write", || client.produce("wide", part, None, &batch(part)).code == 0));
+}
+
+/// The follower starts after the last write and can download no record, so that its cache has no byte of any log.
+pub(super) fn cold_follower(cluster: &mut Cluster<'_>) {
+    let (logs, relay) = (cluster.long_or(1_000, 50), cluster.relay_bucket());
+    cluster.start();
+    write_wide(cluster, logs);
     let open = cluster.pairs.begin();
     cluster.checkpoint(0);
+    relay.withhold(Some(PADDING));
     cluster.follow(1);
     cluster.nodes[0].destroy();
     let began = now();
+    wait("the claim", || cluster.nodes[1].logged("has taken the lead") > 0);
+    assert_eq!(cluster.nodes[1].logged("the cache is warm"), 0);
+    relay.withhold(None);
     cluster.await_lead_of(1);
     let ready = began.elapsed();
     cluster.pairs.commit(&open);
-    (0..logs).for_each(|part| assert_eq!(records::read(cluster.run, ("wide", part)), [format!("{part} {value}")]));
+    (0..logs).for_each(|part| assert_eq!(records::read(cluster.run, ("wide", part)), [wide_value(part)]));
     cluster.say(&format!("ready after {ready:.1?}, and {logs} logs read after {:.1?}", began.elapsed()));
     wait("a download for each log", || cluster.nodes[1].metric("cache_misses_total") >= f64::from(logs));
     cluster.pairs.check();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::fixture::{Cluster, JOURNAL_BYTES, LEASE};
 use super::load::Load;
-use super::records::{self, Bulk, KAFKA_STORAGE_ERROR, Keyed, PAIRS};
+use super::records::{self, Bulk, IN_BULK, KAFKA_STORAGE_ERROR, Keyed, PADDING, PAIRS};
 use super::relay::Link;
 use super::{PATIENCE, throughout, wait, wait_within};
 use crate::child::now;
@@ -18,10 +18,11 @@ const STALLED: &str = "a checkpoint cannot go on";
 /// A commit takes milliseconds. One that waited for the bucket would take at least its timeout.
 const COMMIT: Duration = Duration::from_secs(4);
 
-/// Gives the cluster a leader whose cache is empty.
-fn restart_cold(cluster: &mut Cluster<'_>) {
+/// Starts the leader again with an empty cache. It begins to warm that at once, so a fault must be there before.
+fn restart_after(cluster: &mut Cluster<'_>, fault: impl FnOnce()) {
     cluster.checkpoint(0);
     cluster.nodes[0].process.terminate().unwrap();
+    fault();
     cluster.lead(0);
 }
 
@@ -31,7 +32,7 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
     cluster.start_for_bulk();
     let mut cold = Bulk::create(cluster.run, "cold");
     cold.write(10);
-    restart_cold(cluster);
+    restart_after(cluster, || relay.withhold(Some(IN_BULK)));
     cluster.pairs.check();
     let load = Load::start(cluster.run);
     relay.set(Link::Slow);
@@ -42,6 +43,7 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
     let (half, mut longest) = (Duration::from_secs(cluster.long_or(30, 4)), Duration::ZERO);
     for link in [Link::Silent, Link::Cut] {
         relay.set(link);
+        relay.withhold(None);
         (0..2).for_each(|_| keyed.write());
         let committed = load.committed();
         throughout(half, || {
@@ -85,8 +87,10 @@ pub(super) fn take_over_without(cluster: &mut Cluster<'_>) {
     cluster.start();
     let open = cluster.pairs.begin();
     cluster.checkpoint(0);
+    relay.withhold(Some(PADDING));
     cluster.follow(1);
     relay.set(Link::Cut);
+    relay.withhold(None);
     cluster.nodes[0].destroy();
     wait("the claim", || cluster.nodes[1].metric("claims_total") > 0.0);
     let run = cluster.run;
@@ -164,11 +168,12 @@ pub(super) fn lost_object(cluster: &mut Cluster<'_>) {
     // The log's end is in an object that stays whole. It is short, so its upload takes in no large piece before it.
     let [(mut missing, deleted), (mut wrong, overwritten)] = topics;
     [&mut missing, &mut wrong].into_iter().for_each(|bulk| bulk.write(1));
-    restart_cold(cluster);
-    objects.delete(&deleted).unwrap();
-    for (name, bytes) in saved.iter().filter(|(name, _)| overwritten.contains(name)) {
-        objects.put(name, vec![0xa5; bytes.len()].into()).unwrap();
-    }
+    restart_after(cluster, || {
+        objects.delete(&deleted).unwrap();
+        for (name, bytes) in saved.iter().filter(|(name, _)| overwritten.contains(name)) {
+            objects.put(name, vec![0xa5; bytes.len()].into()).unwrap();
+        }
+    });
 
     for (count, bulk) in [(1.0, &missing), (2.0, &wrong)] {
         wait("a read that fails", || {
@@ -186,7 +191,6 @@ pub(super) fn lost_object(cluster: &mut Cluster<'_>) {
     }
     cluster.pairs.check();
     assert_eq!(cluster.nodes[0].logged("starting over"), 0);
-    saved.into_iter().for_each(|(name, bytes)| objects.put(&name, bytes).unwrap());
-    restart_cold(cluster);
+    restart_after(cluster, || saved.into_iter().for_each(|(name, bytes)| objects.put(&name, bytes).unwrap()));
     [missing, wrong].iter().for_each(Bulk::check);
 }

@@ -1,6 +1,7 @@
-//! One scenario's cluster: two brokers behind one address, a database and a prefix in the bucket.
+//! One scenario's cluster: two brokers behind one address, a database and a prefix in the bucket. `three.rs` makes
+//! three brokers of them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -23,30 +24,35 @@ pub(super) const LEASE: Duration = Duration::from_secs(2);
 pub(super) const JOURNAL: &str =
     "(TABLE oncelog.journal_0 UNION ALL TABLE oncelog.journal_1 UNION ALL TABLE oncelog.journal_2) AS j";
 
+/// The brokers' folders.
+const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+
 pub(super) struct Cluster<'a> {
     pub(super) options: &'a Options,
     pub(super) servers: &'a Servers,
     /// It also names the database and the prefix.
     pub(super) name: &'static str,
-    pub(super) nodes: [Node; 2],
+    pub(super) nodes: Vec<Node>,
     /// It is never freed, because a client that hangs must not keep the other scenarios from their end.
     pub(super) run: &'static Run,
     pub(super) pairs: Pairs,
-    _proxy: Proxy,
+    /// One for each address that brokers advertise.
+    pub(super) proxies: Vec<Proxy>,
 }
 
 impl<'a> Cluster<'a> {
     /// No broker runs yet.
     pub(super) fn new(options: &'a Options, servers: &'a Servers, name: &'static str) -> Self {
         let route = Route::to(&[]);
-        let proxy = Proxy::start(options.seed, 0, route.clone()).unwrap();
-        let nodes = ["a", "b"].map(|node| {
+        let proxy = Proxy::start(options.seed, ([127, 0, 0, 1], 0).into(), route.clone()).unwrap();
+        let nodes = [NAMES[0], NAMES[1]].map(|node| {
             let dir = options.dir.join(name).join(node);
             Node::new(&options.broker, &dir, &dir, proxy.address())
         });
         nodes.iter().rev().for_each(|node| route.prefer(node.process.address()));
         let run = Box::leak(Box::new(Run::new(options.seed, Mode::Cluster, Route::to(&[proxy.address()]), route)));
-        let mut cluster = Self { options, servers, name, nodes, run, pairs: Pairs::new(run), _proxy: proxy };
+        let (nodes, proxies) = (nodes.into(), vec![proxy]);
+        let mut cluster = Self { options, servers, name, nodes, run, pairs: Pairs::new(run), proxies };
         cluster.administer(&format!("CREATE DATABASE \"{name}\" OWNER oncelog"));
         [0, 1].into_iter().for_each(|node| cluster.configure(node));
         cluster
@@ -68,14 +74,19 @@ impl<'a> Cluster<'a> {
         settings.iter().for_each(|(name, value)| process.set(&format!("ONCELOG_CLUSTER__{name}"), value));
     }
 
-    /// Sets `ONCELOG_NAME` for both brokers.
+    /// Sets `ONCELOG_NAME` for all brokers.
     pub(super) fn set(&mut self, name: &str, value: &str) {
         self.nodes.iter_mut().for_each(|node| node.process.set(&format!("ONCELOG_{name}"), value));
     }
 
+    /// The folder of a broker's log and data directory.
+    pub(super) fn dir_of(&self, node: usize) -> PathBuf {
+        self.options.dir.join(self.name).join(NAMES[node])
+    }
+
     /// Gives the first broker a data directory in `dir`.
     pub(super) fn move_first(&mut self, dir: &Path) {
-        let notes = self.options.dir.join(self.name).join("a");
+        let notes = self.dir_of(0);
         let old =
             std::mem::replace(&mut self.nodes[0], Node::new(&self.options.broker, dir, &notes, self.run.proxy.first()));
         self.run.broker.close();
@@ -136,7 +147,7 @@ impl Cluster<'_> {
         relay
     }
 
-    /// Puts a relay between both brokers and the bucket.
+    /// Puts a relay between all brokers and the bucket.
     pub(super) fn relay_bucket(&mut self) -> Relay {
         let relay = Relay::to(self.servers.bucket.port());
         self.set("CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", relay.host()));
@@ -228,7 +239,7 @@ impl Cluster<'_> {
 impl Drop for Cluster<'_> {
     fn drop(&mut self) {
         self.run.broker.close();
-        for (name, node) in ["a", "b"].iter().zip(&self.nodes).filter(|(_, node)| node.process.starts() > 0) {
+        for (name, node) in NAMES.iter().zip(&self.nodes).filter(|(_, node)| node.process.starts() > 0) {
             if std::thread::panicking() {
                 let log = node.process.log();
                 let last: Vec<_> = log.lines().skip(log.lines().count().saturating_sub(12)).collect();

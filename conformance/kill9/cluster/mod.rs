@@ -6,13 +6,18 @@ mod brokers;
 mod bucket;
 mod database;
 mod fixture;
+mod followers;
 mod load;
 mod moving;
+mod network;
 mod node;
+mod partitions;
 mod records;
 mod relay;
+mod releases;
 mod restore;
 mod settings;
+mod three;
 
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,12 +40,18 @@ const MOST_JOBS: usize = 12;
 
 type Scenario = (&'static str, fn(&mut Cluster<'_>));
 
-const ROUNDS: &[Scenario] =
-    &[("lost-disk", brokers::lost_disk), ("take-over", brokers::take_over), ("pause", brokers::pause)];
+const ROUNDS: &[Scenario] = &[
+    ("lost-disk", brokers::lost_disk),
+    ("take-over", brokers::take_over),
+    ("pause", brokers::pause),
+    ("partitions", partitions::rounds),
+];
 
 /// The long ones stand first, so that the others run beside them.
 const FAILURES: &[Scenario] = &[
     ("bucket-away", bucket::away),
+    ("two-releases", releases::upgrade_and_roll_back),
+    ("unreachable-tunnel", followers::unreachable_tunnel),
     ("silent-database", database::silent),
     ("lost-answers", database::lost_answers),
     ("wrong-settings", settings::wrong),
@@ -62,6 +73,8 @@ const FAILURES: &[Scenario] = &[
     ("moved-database", restore::moved),
     ("in-and-out", moving::in_and_out),
     ("silent-leader", brokers::silent_leader),
+    ("warm-follower", followers::warm),
+    ("changed-password", followers::changed_password),
     ("cold-follower", brokers::cold_follower),
     ("failing-cache", brokers::failing_cache),
     ("full-cache", brokers::full_cache),
@@ -69,11 +82,18 @@ const FAILURES: &[Scenario] = &[
     ("secrets", settings::secrets),
 ];
 
+/// A short run plays these only if they are named, because they take minutes.
+const SLOW: [&str; 2] = ["partitions", "two-releases"];
+
 struct Options {
     broker: PathBuf,
     dir: PathBuf,
     /// A file system that a scenario may fill.
     small_volume: Option<PathBuf>,
+    /// The release from which the cluster is upgraded.
+    earlier: Option<PathBuf>,
+    /// What is missing for network namespaces, if anything.
+    no_namespaces: Option<String>,
     is_short: bool,
     rounds: Option<u32>,
     seed: u64,
@@ -88,6 +108,8 @@ fn parse() -> Result<Options, lexopt::Error> {
         broker: PathBuf::new(),
         dir: PathBuf::new(),
         small_volume: None,
+        earlier: None,
+        no_namespaces: None,
         is_short: false,
         rounds: None,
         seed: u64::from(std::process::id()),
@@ -101,6 +123,8 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("broker") => options.broker = words.value()?.into(),
             Long("dir") => options.dir = words.value()?.into(),
             Long("small-volume") => options.small_volume = Some(words.value()?.into()),
+            Long("before") => options.earlier = Some(words.value()?.into()),
+            Long("no-namespaces") => options.no_namespaces = Some(words.value()?.string()?),
             Long("short") => options.is_short = true,
             Long("rounds") => options.rounds = Some(words.value()?.parse()?),
             Long("seed") => options.seed = words.value()?.parse()?,
@@ -112,17 +136,32 @@ fn parse() -> Result<Options, lexopt::Error> {
     }
     options.broker = options.broker.canonicalize().map_err(|error| format!("--broker: {error}"))?;
     options.dir = options.dir.canonicalize().map_err(|error| format!("--dir: {error}"))?;
-    Ok(options)
+    match options.names.iter().find_map(|name| Some((name, options.obstacle(name)?))) {
+        Some((name, why)) => Err(format!("{name} cannot be played, because {why}").into()),
+        None => Ok(options),
+    }
 }
 
 impl Options {
+    /// Why a scenario cannot be played.
+    fn obstacle(&self, name: &str) -> Option<&str> {
+        match name {
+            "full-cache" if self.small_volume.is_none() => Some("only root may mount a small volume"),
+            "two-releases" if self.earlier.is_none() => Some("--before names no earlier release"),
+            "partitions" => self.no_namespaces.as_deref(),
+            _ => None,
+        }
+    }
+
     fn chosen(&self, group: &str, scenarios: &[Scenario]) -> Vec<Scenario> {
-        let is_chosen = |name| self.names.is_empty() || self.names.iter().any(|it| it == name || it == group);
-        let can_run = |name| name != "full-cache" || self.small_volume.is_some();
-        let (chosen, skipped): (Vec<Scenario>, Vec<Scenario>) =
-            scenarios.iter().filter(|(name, _)| is_chosen(*name)).partition(|(name, _)| can_run(*name));
-        skipped.iter().for_each(|(name, _)| eprintln!("skipped: {name}, because only root may mount a small volume"));
-        chosen
+        let is_named = |name: &str| self.names.iter().any(|it| it == name);
+        let is_chosen = |name| self.names.is_empty() || is_named(name) || is_named(group);
+        let can_run = |name| {
+            let is_too_slow = self.is_short && SLOW.contains(&name) && !is_named(name);
+            let why = if is_too_slow { Some("a short run plays it only by name") } else { self.obstacle(name) };
+            why.inspect(|why| eprintln!("skipped: {name}, because {why}")).is_none()
+        };
+        scenarios.iter().copied().filter(|(name, _)| is_chosen(*name) && can_run(*name)).collect()
     }
 }
 

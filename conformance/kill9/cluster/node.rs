@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::network::Host;
 use super::wait;
 use crate::child::{self, Said, free_port, series};
 use crate::process::Broker;
@@ -32,6 +33,12 @@ impl Node {
         process.set("ONCELOG_CONSOLE__BIND", "off");
         process.set("ONCELOG_TOPICS__COMPACTION_CHECK_INTERVAL_MS", "1000");
         Self { process, admin }
+    }
+
+    pub(super) fn move_to(&mut self, host: &Host) {
+        self.process.move_to(host.namespace(), host.address.into());
+        self.admin.set_ip(host.admin.into());
+        self.process.set("ONCELOG_ADMIN__BIND", &self.admin.to_string());
     }
 
     /// Kills it, and deletes its data directory.

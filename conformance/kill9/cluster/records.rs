@@ -16,6 +16,9 @@ pub(super) const TICKS: &str = "ticks";
 pub(super) const KAFKA_STORAGE_ERROR: i16 = 56;
 /// The timeout of a transaction that is to expire.
 pub(super) const BRIEF: Duration = Duration::from_secs(1);
+/// The records of [`Pairs`] have these bytes, and those of [`Bulk`] the next. Nothing else in the bucket has either.
+pub(super) const PADDING: &[u8] = &[b'x'; 64];
+pub(super) const IN_BULK: &[u8] = b"0123456789:;<=>?@ABCDEFGHIJKLMNO";
 const BULK_BYTES: usize = 500_000;
 /// The broker sets a batch's offset and leader epoch, which end here.
 const OWN_BYTES_FROM: usize = 16;

@@ -1,7 +1,7 @@
-//! A relay on loopback before the database or the bucket.
+//! A relay before a server on loopback: the database, the bucket or a leader's tunnel.
 
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +28,7 @@ pub(super) enum Link {
 
 struct State {
     link: Link,
+    withheld: Option<&'static [u8]>,
     is_over: bool,
     /// The brokers' ends of the connections, by their ports.
     connections: Vec<(u16, TcpStream)>,
@@ -40,8 +41,14 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn to(port: u16) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let state = Arc::new(Mutex::new(State { link: Link::Open, is_over: false, connections: Vec::new() }));
+        Self::at(Ipv4Addr::LOCALHOST, port)
+    }
+
+    /// It listens on `host`, and leads to `port` on loopback.
+    pub(super) fn at(host: Ipv4Addr, port: u16) -> Self {
+        let listener = TcpListener::bind((host, 0)).unwrap();
+        let state =
+            Arc::new(Mutex::new(State { link: Link::Open, withheld: None, is_over: false, connections: Vec::new() }));
         let relay = Self { address: listener.local_addr().unwrap(), state: Arc::clone(&state) };
         std::thread::spawn(move || {
             for broker in listener.incoming().flatten().take_while(|_| !state.lock().is_over) {
@@ -58,6 +65,12 @@ impl Relay {
 
     pub(super) fn link(&self) -> Link {
         self.state.lock().link
+    }
+
+    /// Closes each connection on which the server sends these bytes. With those of records, a broker can start but not
+    /// warm its cache.
+    pub(super) fn withhold(&self, bytes: Option<&'static [u8]>) {
+        self.state.lock().withheld = bytes;
     }
 
     /// A connection that has lost bytes cannot go on, so the end of a silence closes all.
@@ -86,18 +99,19 @@ fn carry(broker: &TcpStream, port: u16, state: &Mutex<State>) -> io::Result<()> 
     known.connections.push((peer, broker.try_clone()?));
     drop(known);
     let carried = TcpStream::connect(("127.0.0.1", port)).map(|server| {
-        let pass =
-            |from, to| drop((pass(from, to, state), broker.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both)));
+        let pass = |from, to, is_server| {
+            drop((pass(from, to, is_server, state), broker.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both)))
+        };
         std::thread::scope(|scope| {
-            scope.spawn(|| pass(&server, broker));
-            pass(broker, &server);
+            scope.spawn(|| pass(&server, broker, true));
+            pass(broker, &server, false);
         });
     });
     state.lock().connections.retain(|(port, _)| *port != peer);
     carried
 }
 
-fn pass(mut from: &TcpStream, mut to: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
+fn pass(mut from: &TcpStream, mut to: &TcpStream, is_server: bool, state: &Mutex<State>) -> io::Result<()> {
     to.set_nodelay(true)?;
     let mut buffer = vec![0; 256 << 10];
     loop {
@@ -106,7 +120,11 @@ fn pass(mut from: &TcpStream, mut to: &TcpStream, state: &Mutex<State>) -> io::R
             return Ok(());
         }
         let (bytes, mut known) = (&buffer[..count], state.lock());
-        let is_answer = || APPENDED.iter().all(|word| bytes.windows(word.len()).any(|it| it == *word));
+        let has = |word: &[u8]| bytes.windows(word.len()).any(|it| it == word);
+        if is_server && known.withheld.is_some_and(has) {
+            return Ok(());
+        }
+        let is_answer = || APPENDED.into_iter().all(has);
         let link = match known.link {
             Link::CutsAnswer | Link::SwallowsAnswer if is_answer() => std::mem::replace(&mut known.link, Link::Open),
             Link::CutsAnswer | Link::SwallowsAnswer => Link::Open,
