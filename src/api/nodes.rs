@@ -27,6 +27,13 @@ pub(super) fn all(ctx: &Ctx, call: &Call) -> Vec<Node> {
     with_lingering(ctx, call).0
 }
 
+/// librdkafka forgets a broker that one Metadata response lacks, and then waits for ever if that was its group's
+/// coordinator. Other clients must not see such a broker: franz-go keeps dialing its coordinator until the list lacks it.
+fn needs_lingering(call: &Call) -> bool {
+    let is_librdkafka = |text: &str| text.contains("rdkafka") || text.starts_with("confluent-kafka");
+    call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name) || is_librdkafka(version))
+}
+
 /// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as replicas.
 pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
     let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
@@ -36,7 +43,8 @@ pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
         (leadership.membership.view(), Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own });
     let other = |member: &Description| Node::of(member, call).filter(|node| node.id != id);
     let followers = view.members.iter().filter(|member| member.serves()).filter_map(other);
-    (std::iter::once(own).chain(followers).collect(), view.lingering.iter().filter_map(other).collect())
+    let lingering = view.lingering.iter().filter(|_| needs_lingering(call)).filter_map(other);
+    (std::iter::once(own).chain(followers).collect(), lingering.collect())
 }
 
 pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {

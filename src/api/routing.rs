@@ -39,7 +39,6 @@ pub const fn route(api: Api) -> Route {
         | Api::OffsetForLeaderEpoch
         | Api::DeleteRecords
         | Api::WriteTxnMarkers
-        | Api::DescribeProducers
         | Api::ShareFetch
         | Api::ShareAcknowledge => Route::NotLeader,
         Api::AddPartitionsToTxn
@@ -72,6 +71,7 @@ pub const fn route(api: Api) -> Route {
         | Api::DescribeConfigs
         | Api::ListConfigResources
         | Api::DescribeLogDirs
+        | Api::DescribeProducers
         | Api::DescribeCluster
         | Api::DescribeQuorum
         | Api::DescribeTopicPartitions

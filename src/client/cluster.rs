@@ -184,11 +184,9 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Returns the ids of the brokers that a request to all must go to.
-    pub(super) async fn nodes(&mut self) -> Result<Vec<i32>, ClientError> {
-        self.metadata(None).await?;
-        let running = self.connection(BOOTSTRAP_NODE).await?.running_nodes().await?;
-        Ok(self.nodes.keys().copied().filter(|node| running.as_ref().is_none_or(|ids| ids.contains(node))).collect())
+    /// Returns the ids of the cached nodes.
+    pub(super) fn nodes(&self) -> Vec<i32> {
+        self.nodes.keys().copied().collect()
     }
 
     /// Returns the recipient's node id, and looks it up if it is not cached.

@@ -7,7 +7,6 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::DescribeClusterRequest;
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -89,15 +88,6 @@ impl Connection {
     pub(super) fn mute(&mut self, throttle_time_ms: i32) {
         let pause = u64::try_from(throttle_time_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
         self.muted_until = pause.map(|pause| Instant::now() + pause);
-    }
-
-    /// Returns the ids of the brokers that run, unless this one cannot tell. Metadata may also list some that have stopped.
-    pub async fn running_nodes(&mut self) -> Result<Option<Vec<i32>>, ClientError> {
-        if !self.serves::<DescribeClusterRequest>() {
-            return Ok(None);
-        }
-        let response = self.call(0..=1, &DescribeClusterRequest::default()).await?;
-        Ok((response.error_code == 0).then(|| response.brokers.iter().map(|broker| broker.broker_id.0).collect()))
     }
 
     /// Returns whether the broker supports any version of this request.

@@ -45,8 +45,9 @@ pub struct MemberDetails {
 impl Cluster {
     /// Returns the groups of all brokers, sorted by name.
     pub async fn groups(&mut self) -> Result<Vec<GroupOverview>, ClientError> {
+        self.metadata(None).await?;
         let mut groups = Vec::new();
-        for node in self.nodes().await? {
+        for node in self.nodes() {
             let request = ListGroupsRequest::default();
             let response =
                 self.call_with_retry(&Recipient::Node(node), 0..=5, &request, |response| response.error_code).await?;

@@ -168,8 +168,9 @@ impl Cluster {
     /// Returns the log size of each topic that a broker reports, in bytes. Only the largest replica of a partition
     /// counts.
     pub async fn sizes(&mut self) -> Result<SortedMap<String, i64>, ClientError> {
+        self.metadata(None).await?;
         let mut parts: SortedMap<PartitionName, i64> = SortedMap::new();
-        for node in self.nodes().await? {
+        for node in self.nodes() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
             let response = self.call(&Recipient::Node(node), 0..=4, &request).await?;
             for topic in response.results.iter().flat_map(|dir| &dir.topics) {

@@ -1,5 +1,5 @@
 //! Serves the Kafka connections of a cluster's broker. While it follows, a request is answered as `api/routing.rs` says, or
-//! is forwarded. Once it leads, the same connections reach its own handlers.
+//! is forwarded. Once it leads, the same connections reach its own handlers, until it resigns.
 
 use std::io;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE
 use crate::config::Config;
 use crate::engine::SortedMap;
 use crate::metrics::{FollowerResult, Metrics};
-use crate::runtime::cluster::{Lead, Membership};
+use crate::runtime::cluster::{Lead, Membership, RESIGNING};
 use crate::runtime::response_memory::{Lane, ResponseMemory};
 use crate::runtime::rounds::Rounds;
 use crate::wire::Api;
@@ -68,13 +68,13 @@ impl Following {
 
     /// Returns the handlers, unless the request is a Produce that could overtake one that was refused before.
     fn handlers_for(&self, peer: &Peer, api: Api) -> Option<&Arc<dyn Service>> {
-        self.0.handlers.get().filter(|_| api != Api::Produce || peer.state.has_refused_produce.get().is_none())
+        self.0.leading().filter(|_| api != Api::Produce || peer.state.has_refused_produce.get().is_none())
     }
 
     /// Never waits, so that pipelined requests stay in order.
     fn refuse_produce(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         peer.state.has_refused_produce.get_or_init(|| ());
-        let refused = self.0.handlers.get().is_none().then(|| self.0.answer(peer, request)).flatten();
+        let refused = self.0.leading().is_none().then(|| self.0.answer(peer, request)).flatten();
         let handled = refused.unwrap_or(Handled::Close("a Produce came while this broker did not lead".into()));
         Box::pin(std::future::ready(handled))
     }
@@ -140,6 +140,10 @@ impl Shared {
         &self.dialer.membership
     }
 
+    fn leading(&self) -> Option<&Arc<dyn Service>> {
+        self.handlers.get().filter(|_| !self.membership().is_resigning())
+    }
+
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
         let handled = routing::answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
@@ -155,8 +159,12 @@ impl Shared {
     }
 
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        self.membership().outage().map_or(Ok(()), Err)?;
         let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        if self.membership().is_resigning() {
+            let answer = (route != Route::Empty).then(|| self.answer(peer, request)).flatten();
+            return answer.ok_or_else(|| RESIGNING.to_owned());
+        }
+        self.membership().outage().map_or(Ok(()), Err)?;
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.
         let is_answered = match self.membership().lead() {
             Lead::Other(_) => true,

@@ -112,10 +112,9 @@ impl SharedJournal for Journal {
             let (mut members, mut absent) = (Vec::new(), Vec::new());
             for row in &rows {
                 // Without members, the join leaves one row with the cluster's columns alone.
-                if let Some(node) = row.try_get(2)? {
-                    let list = if row.try_get(5)? { &mut members } else { &mut absent };
-                    list.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
-                }
+                let Some(node) = row.try_get(2)? else { continue };
+                let list = if row.try_get(5)? { &mut members } else { &mut absent };
+                list.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
             }
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
             Ok(Roster { members, absent, halted: cluster.try_get(0)?, has_synchronous_standby: cluster.try_get(1)? })

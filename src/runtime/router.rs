@@ -156,7 +156,7 @@ impl Router {
         }
     }
 
-    /// Stops all delivery as if the process had been killed. For tests.
+    /// Stops all delivery as if the process had been killed.
     pub fn abandon(&self) {
         drop(self.broken.set("abandoned".to_owned()));
     }

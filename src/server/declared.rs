@@ -21,7 +21,12 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
-    declare_topics(broker, &config.create_topics).await?;
+    // Every follower may have the same declarations. If each one stopped when it took over, none would be left.
+    let has_followed = broker.leadership().is_some_and(|leadership| leadership.membership.view().is_open);
+    match declare_topics(broker, &config.create_topics).await {
+        Err(error) if has_followed => tracing::error!(%error, "this broker leads without applying create_topics"),
+        declared => declared?,
+    }
     declared_access::declare(broker, config).await?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)
 }

@@ -6,7 +6,8 @@
 //! 4. The coordinator stores those points and stops, followed by the journal's threads and the partition pool.
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
 //!
-//! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case.
+//! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case. A leader
+//! with followers resigns first, and then sends clients to them for a moment.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -18,15 +19,24 @@ use crate::runtime::retention::SweepMessage;
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a hand-over waits for connections. All clients pause meanwhile, and a request that is cut off is sent again.
-const HANDOVER_DRAIN: Duration = Duration::from_millis(200);
+/// How long a hand-over waits for the requests that are under way. All clients pause meanwhile.
+const HANDOVER_DRAIN: Duration = Duration::from_millis(50);
+/// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
+/// connection, which it first tries again with growing pauses.
+const REDIRECTING: Duration = Duration::from_secs(1);
 
 impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
     pub async fn stop(mut self) -> Result<(), StartError> {
+        let handing_over = self.leader.take_if(|leader| leader.has_followers());
+        handing_over.iter().for_each(|leader| leader.leadership.membership.begin_resigning());
         // Release waiting Fetch, JoinGroup and EndTxn requests first, or their connections would not finish.
         self.broker.begin_shutdown();
         self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
+        if let Some(leader) = handing_over {
+            self.hand_over(leader).await;
+            return Ok(());
+        }
         self.stop.send_replace(true);
         let finished = async { while self.tasks.join_next().await.is_some() {} };
         match &self.leader {
@@ -34,13 +44,20 @@ impl Running {
             Some(leader) => tokio::select! {
                 () = finished => {}
                 () = leader.cut_off() => {}
-                () = tokio::time::sleep(HANDOVER_DRAIN), if leader.has_followers() => {}
             },
         }
         stop_owners(self.threads, self.leader).await
     }
 
-    /// Simulates a crash for tests. The directory is not marked clean.
+    async fn hand_over(self, leader: Leader) {
+        tokio::time::sleep(HANDOVER_DRAIN).await;
+        self.threads.router.abandon();
+        leader.resign().await;
+        tokio::time::sleep(REDIRECTING).await;
+        self.crash().await;
+    }
+
+    /// Stops as in a crash. The directory is not marked clean.
     pub async fn crash(mut self) {
         self.tasks.shutdown().await;
         self.threads.abandon();

@@ -2,12 +2,13 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::messages::{
-    CreateTopicsRequest, DescribeClusterRequest, FetchRequest, FindCoordinatorRequest, ListGroupsRequest,
-    MetadataRequest, MetadataResponse, ShareFetchRequest, share_fetch_request,
+    ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, FetchRequest, FindCoordinatorRequest,
+    ListGroupsRequest, MetadataRequest, MetadataResponse, ShareFetchRequest, share_fetch_request,
 };
 use oncelog::auth::tls::MemberKey;
 use oncelog::auth::{plain, scram};
@@ -134,7 +135,13 @@ fn every_broker_gives_the_leaders_metadata_with_all_members() {
     let replicas = |metadata: &MetadataResponse| metadata.topics[0].partitions[0].replica_nodes.len();
     let left =
         eventually("a member less", || Some(client.metadata(Some(&["t"]), false)).filter(|it| replicas(it) == 2));
-    assert_eq!((left.brokers.len(), running(&mut client)), (3, 2), "librdkafka must not forget it at once");
+    assert_eq!((left.brokers.len(), running(&mut client)), (2, 2));
+    for (name, version, listed) in [("librdkafka", "2", 3), ("karafka", "2-librdkafka-2", 3), ("kgo", "1", 2)] {
+        let mut client = Client::connect(followers[1].kafka);
+        let named = ApiVersionsRequest::default().with_client_software_name(text(name));
+        client.call(3, &named.with_client_software_version(text(version)));
+        assert_eq!(client.metadata(None, false).brokers.len(), listed, "{name}");
+    }
 }
 
 #[test]
@@ -184,9 +191,14 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     let accepted = request(follower.admin, "POST /v1/cluster/handover", &OPERATOR, "");
     assert_eq!((accepted.status, accepted.json()), (202, serde_json::json!({ "from": 1, "candidates": [2] })));
     follower.runtime.block_on(leader.running().handover_requested());
+    let membership = Arc::clone(&leader.running().broker.leadership().unwrap().membership);
+    membership.begin_resigning();
+    assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
+    assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER);
+    assert!(first.try_call(9, &MetadataRequest::default()).is_err(), "it may name itself as the leader");
     leader.stop();
     let metadata = kept.metadata(None, false);
-    assert_eq!((metadata.controller_id.0, metadata.brokers.len(), running(&mut kept)), (2, 2, 1));
+    assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!((kept.end_txn("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
     let later = crate::raw::data::produce_request("t", 0, None, Batch::plain(1).bytes());
     assert!(misled.try_call(9, &later).is_err(), "a batch overtakes one that was refused");
@@ -197,7 +209,13 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
 #[test]
 fn a_request_is_held_until_a_follower_has_replaced_a_dead_leader() {
     let mut leader = leader(|_| {});
-    let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| config.cluster.lease_ms = 4_000);
+    let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| {
+        config.cluster.lease_ms = 4_000;
+        // These collide, which must not stop a broker that has followed.
+        let declared =
+            |name: &str| DeclaredTopic { name: name.to_owned(), partitions: None, configs: Default::default() };
+        config.create_topics = vec![declared("a.b"), declared("a_b")];
+    });
     let mut client = Client::connect(follower.kafka);
     assert_eq!(client.metadata(None, false).controller_id.0, 1);
     leader.crash();
@@ -338,6 +356,8 @@ fn a_follower_that_cannot_reach_the_leader_says_so_and_is_not_listed() {
     let readiness = request(follower.admin, "GET /readyz", &[], "");
     assert_eq!((readiness.status, running(&mut leader.connect())), (503, 1));
     assert!(String::from_utf8(readiness.bytes()).unwrap().contains("(its cluster.advertised)"));
+    assert!(page(&leader.admin().to_string(), "/readyz").unwrap().contains("node 2 has not reached this broker"));
+    assert_eq!(request(leader.admin(), "GET /v1/cluster", &[], "").json()["members"][1]["state"], "isolated");
 }
 
 #[test]

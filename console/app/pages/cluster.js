@@ -19,7 +19,7 @@ const LISTENERS = [
 ];
 
 /** @type {Record<T.ClusterMember['state'], string>} */
-const STANDINGS = { warm: 'can take over at once', cold: 'a take-over would need downloads', joining: 'serves no clients yet' };
+const STANDINGS = { warm: 'can take over at once', cold: 'a take-over would need downloads', isolated: 'has not reached the leader', joining: 'serves no clients yet' };
 
 /** @type {T.Column<T.ClusterMember>[]} */
 const MEMBERS = [

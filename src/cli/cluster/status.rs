@@ -50,7 +50,7 @@ impl Member {
     fn of(member: Description) -> Self {
         let Description { node: node_id, leads: is_leader, position: group, release, format, condition, .. } = member;
         let Contact { rack, listeners, .. } = member.contact.unwrap_or_default();
-        let (state, lag_ms) = (condition.standing.as_str(), condition.lag_ms);
+        let (state, lag_ms) = (condition.as_str(), condition.lag_ms);
         let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();
         Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses }
     }

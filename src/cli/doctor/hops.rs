@@ -157,15 +157,9 @@ async fn fetch_metadata(
     let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
     let response = connection.call(4..=9, &request).await.map_err(failed)?;
     let node = |host: &str, port: i32| HostPort::new(host, u16::try_from(port).unwrap_or(0));
-    let running = connection.running_nodes().await.map_err(failed)?;
-    let (brokers, stopped): (Vec<_>, Vec<_>) =
-        response.brokers.iter().partition(|broker| running.as_ref().is_none_or(|ids| ids.contains(&broker.node_id.0)));
-    stopped
-        .iter()
-        .for_each(|broker| report.note(format!("node {} is still listed, but does not serve", broker.node_id.0)));
     Ok(ClusterMetadata {
         cluster: response.cluster_id.map_or_else(|| "without an id".to_owned(), |id| id.to_string()),
-        nodes: brokers.iter().map(|broker| (broker.node_id.0, node(&broker.host, broker.port))).collect(),
+        nodes: response.brokers.iter().map(|broker| (broker.node_id.0, node(&broker.host, broker.port))).collect(),
     })
 }
 

@@ -30,7 +30,7 @@ pub struct MemberView {
     pub node_id: i32,
     /// `leader` or `follower`.
     pub role: String,
-    /// `warm`, `cold` or `joining`.
+    /// `warm`, `cold`, `isolated` or `joining`.
     pub state: String,
     pub release: String,
     /// The highest format that its release knows.
@@ -63,7 +63,7 @@ impl ClusterView {
             MemberView {
                 node_id: member.node,
                 role: member.role().to_owned(),
-                state: member.condition.standing.as_str().to_owned(),
+                state: member.condition.as_str().to_owned(),
                 release: member.release.clone(),
                 format: member.format,
                 rack: member.contact.as_ref().and_then(|contact| contact.rack.clone()),
@@ -98,7 +98,7 @@ async fn describe(call: Call) -> RouteResult {
 
 async fn hand_over(call: Call) -> RouteResult {
     let (leadership, requester) = (leadership(&call)?, call.requester()?);
-    let candidates = audit(&requester, "handover", leadership.request_handover())?;
+    let candidates = audit(&requester, "handover", leadership.request_handover().await)?;
     Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().member().0, candidates }))
 }
 

@@ -8,8 +8,9 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::settling::Settling;
-use super::{Description, Lead, Membership, Standing, announce_ms, report};
+use super::{Description, Lead, Membership, RESIGNING, Standing, View, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
+use crate::engine::SortedMap;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
@@ -20,6 +21,7 @@ use crate::store::cluster::members::Condition;
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
+const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
 
 const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
                           synchronous_standby_names, or cluster.database_replication if that is intended";
@@ -155,10 +157,15 @@ impl Leadership {
     }
 
     /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once.
-    pub fn request_handover(&self) -> Result<Vec<i32>, String> {
-        let view = self.membership.view();
-        let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
-        let nodes: Vec<i32> = warm.map(|(member, _)| member.node).collect();
+    pub async fn request_handover(&self) -> Result<Vec<i32>, String> {
+        let warm = |view: &View| -> Vec<i32> {
+            let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
+            warm.map(|(member, _)| member.node).collect()
+        };
+        // A follower is ready before the leader has read that.
+        self.refresh_members();
+        let view = tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(|view| !warm(view).is_empty())).await;
+        let nodes = view.as_ref().map(warm).unwrap_or_default();
         if nodes.is_empty() {
             return Err("no follower with another node id is ready to take over".to_owned());
         }
@@ -186,16 +193,22 @@ impl Leadership {
 
     /// Clients that are told one address for two node ids may never reach the leader.
     fn shared_address(&self) -> Option<String> {
-        let view = self.membership.view();
-        let leader = view.members.iter().find(|member| member.leads)?;
-        let listeners = &leader.contact.as_ref()?.listeners;
-        view.followers().find_map(|(follower, contact)| {
-            let (name, address) = listeners.iter().find(|listener| contact.listeners.contains(listener))?;
+        let (members, mut owners) = (self.membership.view().members, SortedMap::new());
+        let contacts = members.iter().filter(|it| it.serves()).filter_map(|it| Some((it.node, it.contact.as_ref()?)));
+        let mut listeners = contacts.flat_map(|(node, contact)| contact.listeners.iter().map(move |it| (node, it)));
+        listeners.find_map(|(node, (name, address))| {
+            let first = owners.insert((name, address.to_string()), node)?;
             Some(format!(
-                "nodes {} and {} both advertise {address}: give each its own listeners.{name}.advertised",
-                leader.node, follower.node
+                "nodes {first} and {node} both advertise {address}: give each its own listeners.{name}.advertised"
             ))
         })
+    }
+
+    fn isolated_follower(&self) -> Option<String> {
+        let view = self.membership.view();
+        let (follower, _) = view.followers().find(|(member, _)| member.condition.is_isolated)?;
+        let tunnel = &view.members.iter().find(|member| member.leads)?.contact.as_ref()?.tunnel;
+        Some(format!("node {} has not reached this broker at {tunnel} (cluster.advertised)", follower.node))
     }
 
     fn problem_of(&self, upkeep: Upkeep) -> &Mutex<Option<String>> {
@@ -221,6 +234,9 @@ impl Leadership {
 
     /// Why the broker cannot serve, if it cannot.
     pub fn outage(&self) -> Option<String> {
+        if self.membership.is_resigning() {
+            return Some(RESIGNING.to_owned());
+        }
         let why = || self.writer.outage().unwrap_or_else(|| "it does not confirm commits".to_owned());
         self.is_cut_off().then(|| format!("this broker is cut off from the database: {}", why()))
     }
@@ -231,7 +247,8 @@ impl Leadership {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
         let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
-        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).chain(self.shared_address()).collect()
+        let of_members = self.shared_address().into_iter().chain(self.isolated_follower());
+        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).chain(of_members).collect()
     }
 }
 

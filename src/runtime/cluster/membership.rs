@@ -4,7 +4,7 @@
 //! a moment at which its row was renewed, once it has read all that the journal had after that. So a member that has not
 //! applied a change is harmless a lease later, and the leader can answer the change then (`settling.rs`).
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -20,9 +20,10 @@ use crate::store::meta::ClientRules;
 
 /// How long a follower holds a request while it reaches no leader.
 pub const HOLD_MS: i64 = 8_000;
-/// How long Metadata still has the address of a broker that serves no more. librdkafka forgets a broker that one response
-/// lacks, and then waits for ever if that was its group's coordinator. Admin clients ask every listed broker, so this must end.
+/// How long librdkafka is still told the address of a broker that serves no more (`api/nodes.rs`). Admin clients ask every
+/// listed broker, so this must end.
 pub const LINGER_MS: i64 = 60_000;
+pub const RESIGNING: &str = "this broker is handing its lead over";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Lead {
@@ -77,6 +78,8 @@ pub struct Membership {
     /// Since when the tunnel to this leader has failed, and why.
     unreached: Mutex<Option<(Lead, i64, String)>>,
     was_reached: OnceLock<()>,
+    is_unreached_logged: AtomicBool,
+    is_resigning: AtomicBool,
 }
 
 impl Membership {
@@ -94,6 +97,8 @@ impl Membership {
             was_warm: OnceLock::new(),
             unreached: Mutex::new(None),
             was_reached: OnceLock::new(),
+            is_unreached_logged: AtomicBool::new(false),
+            is_resigning: AtomicBool::new(false),
         }
     }
 
@@ -127,6 +132,15 @@ impl Membership {
     /// Returns whether that is news.
     pub fn set_lead(&self, lead: Lead) -> bool {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
+    }
+
+    /// From now on, the leader's ports only send clients away.
+    pub fn begin_resigning(&self) {
+        self.is_resigning.store(true, Ordering::Release);
+    }
+
+    pub fn is_resigning(&self) -> bool {
+        self.is_resigning.load(Ordering::Acquire)
     }
 
     pub(super) fn set_members(&self, roster: &Roster) {
@@ -214,6 +228,13 @@ impl Membership {
         let mut unreached = self.unreached.lock();
         let since = unreached.take().filter(|(then, ..)| *then == lead).map(|(_, since, _)| since);
         *unreached = failure.map(|why| (lead, since.unwrap_or_else(|| self.timing.now().mono_ms), why));
+        drop(unreached);
+        let lasting = self.unreached();
+        match (self.is_unreached_logged.swap(lasting.is_some(), Ordering::Relaxed), lasting) {
+            (false, Some(why)) => tracing::warn!(why, "this follower cannot forward requests, so it gets no clients"),
+            (true, None) => tracing::info!("this follower has reached the leader, or the leader has changed"),
+            (false, None) | (true, Some(_)) => {}
+        }
     }
 
     /// Why requests cannot be forwarded, once that has lasted longer than they are held. A leader that has died is

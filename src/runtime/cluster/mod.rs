@@ -19,7 +19,7 @@ use std::time::Duration;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use leadership::{Leadership, Upkeep};
-pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, View};
+pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
 pub use metered::{metered_journal, metered_objects};
 pub use warming::{PASS_MS, Warming};
 

@@ -78,6 +78,13 @@ impl Standing {
     }
 }
 
+impl Condition {
+    /// One word for an operator.
+    pub fn as_str(self) -> &'static str {
+        if self.is_isolated && self.standing > Standing::Joining { "isolated" } else { self.standing.as_str() }
+    }
+}
+
 impl std::fmt::Display for Address {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { host, port } = self;

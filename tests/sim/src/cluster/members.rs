@@ -17,7 +17,7 @@ use crate::runtime::access::AccessChange;
 use crate::runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::messages::Command;
+use crate::runtime::messages::{Command, Reply};
 use crate::store::StoreError;
 use crate::store::cluster::backend::{MEMBER_MS, SharedJournal};
 use crate::store::cluster::{Claimed, FORMAT, Follower, Warmer};
@@ -138,7 +138,7 @@ impl World {
         };
         let to = self.harness.send(Command::ChangeAccess(Principal::operator(), AccessChange::CreateAcls(vec![acl])));
         self.harness.run_until_idle();
-        assert_eq!(self.harness.status(to), Ok(()));
+        assert!(matches!(self.harness.take_reply(to), Reply::AclsCreated(_)));
     }
 }
 
