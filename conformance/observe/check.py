@@ -6,6 +6,7 @@ usage: check.py --broker PROGRAM [--write]
 
 import argparse
 import functools
+import json
 import pathlib
 import re
 import subprocess
@@ -287,6 +288,28 @@ def runs(*command, given=None, limit_s=120):
         yield from [line for line in (ended.stdout + ended.stderr).splitlines() if line.strip()]
 
 
+def rules_pass_their_tests() -> Iterator[str]:
+    """Gives each test only the rules that can have a result with its series, because some tests cover half a day."""
+    suite = yaml.safe_load(RULES.with_suffix(".test.yml").read_text())
+    groups = yaml.safe_load(RULES.read_text())["groups"]
+    reads = {rule["expr"]: {use.metric for use in promql.uses(promql.parse(rule["expr"]))} for rule in alerts()}
+    with tempfile.TemporaryDirectory() as folder:
+        for number, test in enumerate(suite["tests"]):
+            present = {each["series"].partition("{")[0] for each in test.get("input_series") or []}
+            kept = [{**group, "rules": []} for group in groups]
+            for group, own in zip(groups, kept):
+                for rule in group["rules"]:
+                    if reads[rule["expr"]] & present or re.search(r"\b(absent\w*|vector)\(", rule["expr"]):
+                        own["rules"].append(rule)
+                        present.add(rule.get("record"))
+            # JSON is YAML.
+            pathlib.Path(folder, f"{number}.rules").write_text(json.dumps({"groups": kept}))
+            alone = {**suite, "rule_files": [f"{number}.rules"], "tests": [test]}
+            pathlib.Path(folder, f"{number}.test").write_text(json.dumps(alone))
+        files = [f"{folder}/{number}.test" for number in range(len(suite["tests"]))]
+        yield from runs("promtool", "test", "rules", *files)
+
+
 def panels_are_right(leader: str) -> Iterator[str]:
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as tests:
         yaml.safe_dump(panels.tests(leader), tests)
@@ -318,7 +341,7 @@ def main():
         "runbooks are complete": runbooks_are_complete(),
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
-        "promtool: tests of rules": runs("promtool", "test", "rules", str(RULES.with_suffix(".test.yml"))),
+        "promtool: tests of rules": rules_pass_their_tests(),
         "promtool: panels through a take-over": panels_are_right(cluster_text),
         "promtool: metrics": runs("promtool", "check", "metrics", given=text),
         "promtool: metrics in cluster mode": runs("promtool", "check", "metrics", given=cluster_text),
