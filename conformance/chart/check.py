@@ -551,6 +551,9 @@ def replicas_case(chart: helm.Chart, given: dict[str, Any], internal: str, exter
             wrong(f"{given}: the {direction} of the tunnel must be open to the brokers alone, not to {allowed}")
     if objects["poddisruptionbudget.yaml"][0]["spec"]["maxUnavailable"] != 1 or workload["podManagementPolicy"] != "Parallel":
         wrong(f"{given}: the Pods must start together, and be evicted one by one")
+    kept = [it["metadata"]["name"] for it in flat(objects) if "helm.sh/resource-policy" in it["metadata"].get("annotations", {})]
+    if kept != ["orders-oncelog-0"]:
+        wrong(f"{given}: only the first Pod's Service must outlive the way back to one replica, not {kept}")
     for replicas in (0, 1):
         fewer = render(chart, given | {"replicas": replicas})[0]
         together(given, fewer)

@@ -213,6 +213,8 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  annotations:
+    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -573,3 +575,4 @@ spec:
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
 #
 # The database and the bucket keep the data when the release is uninstalled, and a release with the same values goes on with it.
+# The Service orders-oncelog-0 stays too, because clients need it after a return to one replica.

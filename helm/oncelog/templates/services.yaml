@@ -61,6 +61,11 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "oncelog.labels" $ | nindent 4 }}
+  {{- if eq $ordinal 0 }}
+  annotations:
+    # After a return to one replica, this is the only way to it for running clients that do not bootstrap again.
+    helm.sh/resource-policy: keep
+  {{- end }}
 spec:
   publishNotReadyAddresses: true
   selector:
