@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -129,26 +130,33 @@ func (a *app) end(client *kgo.Client, how kgo.TransactionEndTry) {
 	a.ok(client.EndTransaction(a, how))
 }
 
-func (a *app) lastOffset(topic string, committed bool) int64 {
+// ends asks again while the leader is down, because kadm leaves a refused connection to its caller.
+func (a *app) ends(topic string, committed bool) kadm.ListedOffsets {
 	list := a.adm.ListEndOffsets
 	if committed {
 		list = a.adm.ListCommittedOffsets
 	}
-	found, err := list(a, topic)
-	a.ok(err)
-	a.ok(found.Error())
-	last, _ := found.Lookup(topic, 0)
+	until := time.Now().Add(wait)
+	for {
+		found, err := list(a, topic)
+		var shards *kadm.ShardErrors
+		if !errors.As(err, &shards) || !errors.Is(shards.Errs[0].Err, syscall.ECONNREFUSED) || time.Now().After(until) {
+			a.ok(err)
+			a.ok(found.Error())
+			return found
+		}
+		time.Sleep(250 * time.Millisecond)
+	}
+}
+
+func (a *app) lastOffset(topic string, committed bool) int64 {
+	last, _ := a.ends(topic, committed).Lookup(topic, 0)
 	return last.Offset
 }
 
 // read returns all visible records. It can detect the end because the last offset is a marker or a visible record.
 func (a *app) read(topic string, level kgo.IsolationLevel) map[int32][]string {
-	list := a.adm.ListEndOffsets
-	if level == kgo.ReadCommitted() {
-		list = a.adm.ListCommittedOffsets
-	}
-	ends, err := list(a, topic)
-	a.ok(err)
+	ends := a.ends(topic, level == kgo.ReadCommitted())
 	missing, starts := map[int32]int64{}, map[int32]kgo.Offset{}
 	ends.Each(func(end kadm.ListedOffset) {
 		starts[end.Partition] = kgo.NewOffset().AtStart()
