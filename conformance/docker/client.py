@@ -22,6 +22,7 @@ TIMEOUT_S = 120
 STEP_S = 10
 ABORT_EVERY = 5
 AT_ONCE = 200
+POLL_S = 0.05
 
 
 class CheckFailed(Exception):
@@ -112,7 +113,7 @@ class Copier:
         return producer, consumer
 
     def turn(self, producer, consumer, count):
-        messages = [m for m in consumer.consume(AT_ONCE, 0.05) if not m.error()]
+        messages = [m for m in consumer.consume(AT_ONCE, POLL_S) if not m.error()]
         if not messages:
             return 0
         producer.begin_transaction()
@@ -134,7 +135,10 @@ class Copier:
         producer.commit_transaction(STEP_S)
         self.commits += 1
         now = time.monotonic()
-        self.last_commit, self.longest_pause_s = now, max(self.longest_pause_s, now - (self.last_commit or now))
+        pause_s = now - (self.last_commit or now)
+        self.last_commit, self.longest_pause_s = now, max(self.longest_pause_s, pause_s)
+        if pause_s > 2 * POLL_S:
+            sys.stdout.write(f"pause: {pause_s:.1f}\n")
         return len(messages)
 
     def run(self, fed, end):
@@ -206,7 +210,7 @@ def loop(bootstrap, until):
     copying.start()
     print("running", flush=True)
     while not pathlib.Path(until).exists() and copying.is_alive():
-        print(f"commits: {copier.commits}", flush=True)
+        print(f"commits: {copier.commits}\n", end="", flush=True)
         time.sleep(0.5)
     feeding.set()
     feeder.join()

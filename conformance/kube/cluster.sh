@@ -75,6 +75,13 @@ assert sum(it["is_leader"] for it in members) == 1 and all(it["is_leader"] or it
 }
 
 commits() { kubectl logs loop --tail 20 | sed -n 's/^commits: //p' | tail -n 1; }
+# The longest time between two commits since the last call.
+longest_pause() {
+    local known
+    known=$(wc -l <"$work/pauses")
+    kubectl logs loop | sed -n 's/^pause: //p' >"$work/pauses"
+    { echo 0.0 && tail -n "+$((known + 1))" "$work/pauses"; } | sort -n | tail -n 1
+}
 has_commits() { [ "$(commits)" -ge "$1" ]; }
 
 # goes_on COUNT: that many brokers are members, and the loop commits again.
@@ -83,7 +90,8 @@ goes_on() {
     until_ok 90 members "$1" || true
     before=$(commits)
     until_ok 120 has_commits $((before + 10)) || { echo "the loop does not commit: $(kubectl logs loop --tail 2)" && return 1; }
-    members "$1"
+    echo "$(members "$1"); longest pause $(longest_pause) s"
+    members "$1" >/dev/null
 }
 
 # step WHAT COUNT COMMAND…: a change under load, after which there are COUNT brokers.
@@ -94,6 +102,7 @@ step() {
 
 start_loop() {
     kubectl delete pod loop --ignore-not-found >/dev/null
+    : >"$work/pauses"
     client_pod loop loop "$bootstrap" /tmp/until
     until_ok 120 has_commits 10 || wrong "the loop does not run: $(kubectl logs loop --tail 4)"
 }
@@ -101,7 +110,7 @@ start_loop() {
 end_loop() {
     kubectl exec loop -- touch /tmp/until || true
     until_ok 240 finished loop || true
-    kubectl logs loop | grep -v '^commits: ' | tail -n 4
+    kubectl logs loop | grep -vE '^(commits|pause): ' | tail -n 4
     [ "$(kubectl get pod loop -o 'jsonpath={.status.phase}')" = Succeeded ]
 }
 
@@ -138,12 +147,14 @@ evict_two() {
     ! evict $(((first + 1) % 3)) 2>"$work/second" && grep 'disruption budget' "$work/second" && until_ok 240 is_ready "$first"
 }
 
+# tested WORD…: `helm test` passes, and its log has these addresses and steps.
 tested() {
+    local word
     helm test "$release" --logs --timeout 200s >"$work/test" 2>&1 || { cat "$work/test" && return 1; }
-    for address in "$@"; do
-        grep -qF "$address" "$work/test" || { echo "it has not tried $address" && return 1; }
+    for word in "$@"; do
+        grep -qF "$word" "$work/test" || { echo "it has not tried $word" && return 1; }
     done
-    echo "$(grep -c 'read_committed has' "$work/test") transactions, and $# advertised addresses reached"
+    echo "$(grep -c 'read_committed has' "$work/test") committed and read, with $*"
 }
 
 each_pod() {
@@ -170,8 +181,9 @@ no_restarts() {
 # Stands in for cert-manager: signs a certificate with the names that the chart's Certificate asks for.
 secure() {
     local names key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1)
-    names=$(helm template "$release" helm/oncelog -f "$work/values.yaml" --set replicas=3,security.tls.certManager.issuerRef.name=ca \
-        --show-only templates/certificate.yaml | sed -n '/dnsNames:/,/ipAddresses:/s/^ *- /DNS:/p' | paste -sd,)
+    names=$(helm template "$release" helm/oncelog --kube-version "$version" -f "$work/values.yaml" \
+        --set replicas=3,security.tls.certManager.issuerRef.name=ca --show-only templates/certificate.yaml |
+        sed -n '/dnsNames:/,/ipAddresses:/s/^ *- /DNS:/p' | paste -sd,)
     openssl req -x509 "${key[@]}" -subj /CN=ca -keyout "$work/ca.key" -out "$work/ca.crt" &&
         openssl req -x509 "${key[@]}" -subj /CN=brokers -CA "$work/ca.crt" -CAkey "$work/ca.key" -keyout "$work/tls.key" \
             -out "$work/tls.crt" -addext "subjectAltName=$names" -addext basicConstraints=CA:FALSE &&
@@ -213,7 +225,7 @@ three_replicas() {
 
     timed "helm upgrade to TLS and SASL" "$slow_ms" secure
     until_ok 60 members 3 || true
-    check "helm test, with the names of the chart's Certificate" tested "${inside[@]}"
+    check "helm test, with the names of the chart's Certificate" tested TLS SASL "${inside[@]}"
     check "helm uninstall" uninstall
 }
 
