@@ -84,7 +84,7 @@ impl Route {
         }
         let leader = addresses.into_iter().find_map(leader_named_by)?;
         let mut client = members.iter().filter(|(id, _)| *id == leader).find_map(|(_, address)| connect(address))?;
-        // A leader closes its connections before it follows, so one that names itself here never redirects this client.
+        // A follower would redirect this client for ever. A leader closes its connections before it follows.
         let named = client.try_call(9, &MetadataRequest::default().with_topics(Some(Vec::new()))).ok()?;
         (named.controller_id.0 == leader).then_some(client)
     }

@@ -13,7 +13,7 @@ use super::fixture::Cluster;
 use super::records::{self, TICKS};
 use super::relay::{Link, Relay};
 use super::three::{ALL, others};
-use super::wait;
+use super::{PATIENCE, wait, wait_within};
 use crate::child::{free_port, now};
 use crate::librdkafka::{self, CALL, settle};
 use crate::raw::{Client, text};
@@ -28,7 +28,7 @@ pub(super) fn warm(cluster: &mut Cluster<'_>) {
     let relay = cluster.relay_bucket();
     cluster.start();
     write_wide(cluster, logs);
-    let (open, producer) = (cluster.pairs.begin(), librdkafka::producer(&cluster.run.bootstrap(), "stock"));
+    let producer = librdkafka::producer(&cluster.run.bootstrap(), "stock");
     let begin = |value: &str| {
         producer.begin_transaction().unwrap();
         producer.send(BaseRecord::<(), str>::to("stock").payload(value)).unwrap();
@@ -38,7 +38,11 @@ pub(super) fn warm(cluster: &mut Cluster<'_>) {
     settle(|| producer.init_transactions(CALL)).unwrap();
     cluster.checkpoint(0);
     others(0).into_iter().for_each(|node| cluster.nodes[node].process.spawn());
+    // A follower downloads one log at a time.
+    let patience = PATIENCE + Duration::from_millis(500) * logs.unsigned_abs();
+    wait_within(patience, "warm followers", || cluster.nodes.iter().all(|node| node.is_ready()));
     assert_eq!(cluster.await_three(), 0);
+    let open = cluster.pairs.begin();
     begin("before");
     let misses = ALL.map(|node| cluster.nodes[node].metric("cache_misses_total"));
     for node in others(0) {

@@ -204,7 +204,9 @@ impl Rounds<'_, '_> {
             Harm::CutFrom(Peer::Database | Peer::Everything) => self.cluster.nodes[victim].await_unready(""),
             Harm::CutFromDatabaseWithAll => self.cluster.nodes.iter_mut().for_each(|node| node.await_unready("")),
             Harm::CutFrom(Peer::Brokers | Peer::Bucket | Peer::Clients) => {}
-            Harm::Killed | Harm::Terminated | Harm::Paused | Harm::HandsOver => return,
+            // A quick restart would hide clients that keep waiting for the broker that is gone.
+            Harm::Killed | Harm::Terminated => return self.load.work(),
+            Harm::Paused | Harm::HandsOver => return,
         }
         wait("a dropped packet", || self.network.dropped() > 0);
     }
