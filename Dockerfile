@@ -56,7 +56,9 @@ LABEL org.opencontainers.image.title="oncelog" \
 # docker/rootfs writes the image's default settings to this file. As ENV lines they would override the user's KAFKA_
 # variables and configuration file.
 ENV ONCELOG_DEFAULTS=/usr/share/oncelog/defaults.toml
-EXPOSE 9092 29092 9644 9645 9646
+EXPOSE 9092 29092 9644 9645
+# The brokers of a cluster reach each other here.
+EXPOSE 9646
 # The user is numeric so that Kubernetes can verify runAsNonRoot.
 USER 65532:65532
 STOPSIGNAL SIGTERM

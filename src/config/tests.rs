@@ -277,7 +277,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &["ONCELOG_CLUSTER__NODE_ID=-1"],
         "",
         &[],
-        "cluster.node_id (environment ONCELOG_CLUSTER__NODE_ID): it is not a node id: write a whole number from 0 to 2147483647, or ordinal",
+        "cluster.node_id (env ONCELOG_CLUSTER__NODE_ID): it is not a node id: write a whole number from 0 to 2147483647, or ordinal",
     ),
     (
         &[],

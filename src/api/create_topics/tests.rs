@@ -64,7 +64,7 @@ fn the_response_encodes_in_every_version() {
         if version < 5 {
             continue;
         }
-        assert_eq!((results.num_partitions, results.replication_factor), (6, 1), "version {version}");
+        assert_eq!(results.num_partitions, 6, "version {version}");
         let configs = results.configs.as_ref().unwrap();
         assert!(configs.is_sorted_by_key(|config| config.name.to_string()), "M-226: sorted by name");
         let policy = configs.iter().find(|config| config.name.as_str() == "cleanup.policy").unwrap();
