@@ -128,6 +128,7 @@ STEPS = [
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
     Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000', ("sim-build",)),
     Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
+    Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
