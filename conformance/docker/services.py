@@ -49,8 +49,9 @@ def member(services: Services, broker: dict[str, Any]) -> Iterator[tuple[bool, s
     for key in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         yield settings[key] == seaweed["environment"][key], f"the broker and SeaweedFS have the same {key}"
     published = broker["ports"][0].split(":")[1]
-    yield settings["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED"] == f"localhost:{published}", "the broker advertises its own port"
-    yield settings["ONCELOG_LISTENERS__INTERNAL__ADVERTISED"] == f"{broker['hostname']}:29092", "the broker advertises its own name"
+    external, internal = (settings[f"ONCELOG_LISTENERS__{name}__ADVERTISED"] for name in ("EXTERNAL", "INTERNAL"))
+    yield external == f"localhost:{published}", "the broker advertises its own port"
+    yield internal == f"{broker['hostname']}:29092", "the broker advertises its own name"
 
 
 def cluster(services: Services, scraped: dict[str, Any]) -> Iterator[tuple[bool, str]]:
