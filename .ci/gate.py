@@ -89,7 +89,7 @@ IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
 TESTS_IN_CLUSTER = f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"
 # These take long, and what they check hardly depends on where the data is stored.
 MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console::"
-IN_CLUSTER = f"{SUITE} in-cluster --debug replay -- clients"
+IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
 
 # Earlier steps start first, so the long ones stand before the short ones of their tier.
