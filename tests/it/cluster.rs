@@ -57,6 +57,15 @@ const LOCAL: &[(&str, &[&str])] = &[
         "only a single node has a reserve, opens its port early, and can keep its epoch in a restart",
         &["full_disk::the_disk_reserve", "listeners::the_port_opens_before", "recreated::a_restart_keeps"],
     ),
+    (
+        "only a single node refuses other node ids and more than one replica",
+        &[
+            "admin::configs_are_described",
+            "admin::topics_are_created_one_by_one",
+            "configs::partitions_are_added_where",
+            "configs::settings_are_changed_resource",
+        ],
+    ),
 ];
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
