@@ -118,6 +118,16 @@ pub fn answer(call: &Call, config: &Config, rules: &ClientRules) -> Option<Handl
     answered.unwrap_or_else(|close| Some(close.into()))
 }
 
+/// Returns the answer of a leader that resigns, or `None` if the connection must close. FindCoordinator gets a code,
+/// because aiokafka gives up for good if that request's connection closes.
+pub fn answer_resigning(call: &Call, config: &Config, rules: &ClientRules) -> Option<Handled> {
+    if call.api == Api::FindCoordinator {
+        let refused = refused_without_broker(call, call.code(Refusal::CoordinatorNotAvailable));
+        return refused.unwrap_or_else(|close| Some(close.into()));
+    }
+    (route(call.api) != Route::Empty).then(|| answer(call, config, rules)).flatten()
+}
+
 /// A request within a session may list few of its partitions, so the client must first send a full one.
 fn fetch(call: &Call) -> Result<Option<Handled>, Close> {
     let request: FetchRequest = call.decode()?;

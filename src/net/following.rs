@@ -146,7 +146,8 @@ impl Shared {
 
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
-        let handled = routing::answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
+        let answer = if self.membership().is_resigning() { routing::answer_resigning } else { routing::answer };
+        let handled = answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
         self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
         Some(handled)
     }
@@ -161,8 +162,7 @@ impl Shared {
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let (route, deadline) = (routing::route(request.api), Dialer::deadline());
         if self.membership().is_resigning() {
-            let answer = (route != Route::Empty).then(|| self.answer(peer, request)).flatten();
-            return answer.ok_or_else(|| RESIGNING.to_owned());
+            return self.answer(peer, request).ok_or_else(|| RESIGNING.to_owned());
         }
         self.membership().outage().map_or(Ok(()), Err)?;
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.

@@ -195,6 +195,7 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     membership.begin_resigning();
     assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER);
+    assert_eq!(first.call(3, &FindCoordinatorRequest::default().with_key(text("a"))).error_code, 15);
     assert!(first.try_call(9, &MetadataRequest::default()).is_err(), "it may name itself as the leader");
     leader.stop();
     let metadata = kept.metadata(None, false);
