@@ -146,24 +146,36 @@ impl Shared {
 
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
-        let answer = if self.membership().is_resigning() { routing::answer_resigning } else { routing::answer };
-        let handled = answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
+        let handled = routing::answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
         self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
         Some(handled)
     }
 
     async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
-        self.try_serve(&peer, request).await.unwrap_or_else(|why| {
+        let served = match self.membership().is_resigning() {
+            true => self.send_away(&peer, request.clone()).await.ok_or_else(|| RESIGNING.to_owned()),
+            false => self.try_serve(&peer, request.clone()).await,
+        };
+        served.unwrap_or_else(|why| {
             self.metrics.follower_request(FollowerResult::Failed);
-            Handled::Close(why.into())
+            routing::answer_without_leader(&Call::new(&peer, request)).unwrap_or(Handled::Close(why.into()))
         })
+    }
+
+    /// Answers for a leader that resigns. FindCoordinator waits for the successor, because each error code would double a
+    /// client's backoff.
+    async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
+        if request.api != Api::FindCoordinator {
+            return (routing::route(request.api) != Route::Empty).then(|| self.answer(peer, request))?;
+        }
+        let successor = self.membership().successor().await?;
+        let handled = routing::name_successor(&Call::new(peer, request), &successor)?;
+        self.metrics.follower_request(FollowerResult::Redirected);
+        Some(handled)
     }
 
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let (route, deadline) = (routing::route(request.api), Dialer::deadline());
-        if self.membership().is_resigning() {
-            return self.answer(peer, request).ok_or_else(|| RESIGNING.to_owned());
-        }
         self.membership().outage().map_or(Ok(()), Err)?;
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.
         let is_answered = match self.membership().lead() {

@@ -9,7 +9,7 @@ use super::following::Member;
 use super::threads::{on_thread, thread};
 use crate::config::{Cluster, Config};
 use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, Upkeep};
+use crate::runtime::cluster::{Checkpointer, Description, Leadership, Schedule, Upkeep};
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
@@ -18,6 +18,7 @@ const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;
 const DAMAGE_MS: u64 = 250;
 const STALL_CHECK_MS: u64 = 1_000;
+const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
 /// A leader whose coordinator has had no turn during this many checks gives up the lead.
 const STALLED_CHECKS: u32 = 30;
 
@@ -144,8 +145,13 @@ impl Leader {
     pub(super) async fn resign(mut self) {
         self.stops.clear();
         let writer = Arc::clone(self.writer());
-        // A row that is not withdrawn expires.
-        let resign = move || writer.resign().inspect(|()| drop(writer.withdraw()));
+        let resign = move || {
+            writer.resign()?;
+            if let Err(why) = writer.withdraw() {
+                tracing::debug!(%why, "this broker's row is left to expire");
+            }
+            Ok::<(), StoreError>(())
+        };
         let has_resigned = tokio::select! {
             resigned = on_thread("resign", resign) => matches!(resigned, Ok(Ok(()))),
             () = self.cut_off() => false,
@@ -153,6 +159,21 @@ impl Leader {
         match has_resigned {
             true => tracing::info!("this broker has resigned"),
             false => tracing::warn!("this broker could not resign: a follower takes over after the lease"),
+        }
+    }
+}
+
+/// Waits until another broker leads, after `writer` has resigned. Returns `None` if the database fails.
+pub(super) async fn successor_of(writer: &Arc<Writer>) -> Option<Description> {
+    loop {
+        let writer = Arc::clone(writer);
+        match on_thread("successor", move || writer.successor()).await.ok()? {
+            Ok(None) => tokio::time::sleep(SUCCESSOR_POLL).await,
+            Ok(found) => return found,
+            Err(why) => {
+                tracing::debug!(%why, "clients are left to find the next leader themselves");
+                return None;
+            }
         }
     }
 }

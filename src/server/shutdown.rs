@@ -9,10 +9,13 @@
 //! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case. A leader
 //! with followers resigns first, and then sends clients to them for a moment.
 
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::leader::Leader;
+use tokio::time::{sleep, timeout};
+
+use super::leader::{Leader, successor_of};
 use super::{Running, StartError, Threads};
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::retention::SweepMessage;
@@ -24,6 +27,8 @@ const HANDOVER_DRAIN: Duration = Duration::from_millis(50);
 /// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
 /// connection, which it first tries again with growing pauses.
 const REDIRECTING: Duration = Duration::from_secs(1);
+/// How much of that time FindCoordinator waits for the successor. The rest is left for the answers to go out.
+const SUCCESSOR_WAIT: Duration = Duration::from_millis(800);
 
 impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
@@ -50,10 +55,15 @@ impl Running {
     }
 
     async fn hand_over(self, leader: Leader) {
-        tokio::time::sleep(HANDOVER_DRAIN).await;
+        sleep(HANDOVER_DRAIN).await;
         self.threads.router.abandon();
+        let leadership = Arc::clone(&leader.leadership);
         leader.resign().await;
-        tokio::time::sleep(REDIRECTING).await;
+        let find_successor = async {
+            let found = timeout(SUCCESSOR_WAIT, successor_of(&leadership.writer)).await;
+            leadership.membership.set_successor(found.ok().flatten());
+        };
+        tokio::join!(find_successor, sleep(REDIRECTING));
         self.crash().await;
     }
 

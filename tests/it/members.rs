@@ -34,6 +34,7 @@ use crate::raw::http::request;
 use crate::raw::{Client, text};
 
 const NOT_LEADER: i16 = 6;
+const UNAVAILABLE: i16 = 15;
 const NOT_COORDINATOR: i16 = 16;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const SASL_AUTHENTICATION_FAILED: i16 = 58;
@@ -100,6 +101,12 @@ fn metric(admin: SocketAddr, name: &str) -> f64 {
 
 fn running(client: &mut Client) -> usize {
     client.call(1, &DescribeClusterRequest::default()).brokers.len()
+}
+
+/// Returns the error code and the node id.
+fn find_coordinator(client: &mut Client) -> (i16, i32) {
+    let found = client.call(3, &FindCoordinatorRequest::default().with_key(text("a")));
+    (found.error_code, found.node_id.0)
 }
 
 fn contact(leader: &TestBroker) -> Contact {
@@ -195,9 +202,14 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     membership.begin_resigning();
     assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER);
-    assert_eq!(first.call(3, &FindCoordinatorRequest::default().with_key(text("a"))).error_code, 15);
-    assert!(first.try_call(9, &MetadataRequest::default()).is_err(), "it may name itself as the leader");
-    leader.stop();
+    assert!(leader.connect().try_call(9, &MetadataRequest::default()).is_err(), "it may name itself as the leader");
+    std::thread::scope(|scope| {
+        let found = scope.spawn(|| find_coordinator(&mut first));
+        leader.stop();
+        // A slow machine may take longer to replace the leader than that waits.
+        let expected = follower.runtime.block_on(membership.successor()).map_or((UNAVAILABLE, -1), |_| (0, 2));
+        assert_eq!(found.join().unwrap(), expected);
+    });
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!((kept.end_txn("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
@@ -205,6 +217,20 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     assert!(misled.try_call(9, &later).is_err(), "a batch overtakes one that was refused");
     assert!(misled.ended().received.is_empty());
     follower.runtime.block_on(async { follower.started.await.unwrap().unwrap().stop().await.unwrap() });
+}
+
+#[test]
+fn a_leader_that_has_resigned_names_its_successor() {
+    let leader = leader(|_| {});
+    let follower = follower(&leader, 2);
+    let (mut client, leadership) = (leader.connect(), leader.running().broker.leadership().unwrap());
+    assert_eq!((find_coordinator(&mut client), leadership.writer.successor().unwrap()), ((0, 1), None));
+    leadership.membership.begin_resigning();
+    leadership.writer.resign().unwrap();
+    leadership.membership.set_successor(Some(eventually("a successor", || leadership.writer.successor().unwrap())));
+    let found = client.call(4, &FindCoordinatorRequest::default().with_coordinator_keys(vec![text("a")]));
+    let found = &found.coordinators[0];
+    assert_eq!((found.error_code, found.node_id.0, found.port), (0, 2, follower.kafka.port().into()));
 }
 
 #[test]
@@ -353,6 +379,7 @@ fn a_follower_asks_for_its_own_token_and_a_leader_that_may_be_deposed_shows_noth
 fn a_follower_that_cannot_reach_the_leader_says_so_and_is_not_listed() {
     let leader = leader(|config| config.cluster.advertised.port = Some(free_port()));
     let follower = start_follower(&leader, 2, leader.back_ends.connect(), |_| {});
+    assert_eq!(find_coordinator(&mut Client::connect(follower.kafka)), (UNAVAILABLE, -1));
     eventually("an alarm", || (metric(follower.admin, "oncelog_cluster_leader_unreachable") == 1.0).then_some(()));
     let readiness = request(follower.admin, "GET /readyz", &[], "");
     assert_eq!((readiness.status, running(&mut leader.connect())), (503, 1));

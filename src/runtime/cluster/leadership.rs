@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::settling::Settling;
-use super::{Description, Lead, Membership, RESIGNING, Standing, View, announce_ms, report};
+use super::{Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
 use crate::engine::SortedMap;
 use crate::known_bugs::{Bug, is_in};
@@ -53,7 +53,7 @@ pub struct Leadership {
     lacks_standby: AtomicBool,
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
-    lease_passed: Notify,
+    lease_alarm: LeaseAlarm,
     settling: Settling,
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
@@ -73,7 +73,7 @@ impl Leadership {
             lacks_standby: AtomicBool::new(false),
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
-            lease_passed: Notify::new(),
+            lease_alarm: LeaseAlarm::default(),
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
@@ -89,18 +89,13 @@ impl Leadership {
 
     /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds this broker cut off.
     pub async fn cut_off(&self) -> String {
-        loop {
-            self.lease_passed.notified().await;
-            if let Some(why) = self.outage() {
-                return why;
-            }
-        }
+        self.lease_alarm.reason(|| self.outage()).await
     }
 
     /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
         if self.is_cut_off() {
-            self.lease_passed.notify_waiters();
+            self.lease_alarm.ring();
         }
     }
 
@@ -123,8 +118,9 @@ impl Leadership {
             let view = self.membership.view();
             self.settling.check(&self.writer, &view.members);
             let gone = roster.absent.iter().find(|row| view.lingering.iter().all(|member| member.node != row.node));
-            // After a failure the row is found again.
-            gone.into_iter().for_each(|row| drop(self.writer.forget(row.node)));
+            if let Some(Err(why)) = gone.map(|row| self.writer.forget(row.node)) {
+                tracing::debug!(%why, "the row of a broker that has left is removed later");
+            }
         }
         // The ports go by this lease until recovery has ended.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));

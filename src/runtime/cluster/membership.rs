@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{SetOnce, watch};
 
+use super::LeaseAlarm;
 use crate::engine::SortedMap;
 use crate::metrics::Metrics;
 use crate::runtime::readiness::Readiness;
@@ -69,7 +70,7 @@ pub struct Membership {
     lease_end_mono_ms: AtomicI64,
     /// Until when a follower counts as up to date. One without a row of its own has this, but no lease.
     current_until_mono_ms: AtomicI64,
-    lease_passed: Notify,
+    lease_alarm: LeaseAlarm,
     /// What the broker is doing or waiting for, while it does not serve.
     pub status: Arc<Mutex<String>>,
     /// Why a take-over would need downloads.
@@ -80,6 +81,7 @@ pub struct Membership {
     was_reached: OnceLock<()>,
     is_unreached_logged: AtomicBool,
     is_resigning: AtomicBool,
+    successor: SetOnce<Option<Description>>,
 }
 
 impl Membership {
@@ -91,7 +93,7 @@ impl Membership {
             rules: Mutex::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),
             current_until_mono_ms: AtomicI64::new(i64::MIN),
-            lease_passed: Notify::new(),
+            lease_alarm: LeaseAlarm::default(),
             status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
@@ -99,6 +101,7 @@ impl Membership {
             was_reached: OnceLock::new(),
             is_unreached_logged: AtomicBool::new(false),
             is_resigning: AtomicBool::new(false),
+            successor: SetOnce::new(),
         }
     }
 
@@ -141,6 +144,16 @@ impl Membership {
 
     pub fn is_resigning(&self) -> bool {
         self.is_resigning.load(Ordering::Acquire)
+    }
+
+    /// Ends the wait for [`successor`](Self::successor). Only the first call counts.
+    pub fn set_successor(&self, successor: Option<Description>) {
+        drop(self.successor.set(successor));
+    }
+
+    /// Waits for the broker that leads after this one has resigned. Returns `None` if none has shown soon.
+    pub async fn successor(&self) -> Option<Description> {
+        self.successor.wait().await.clone()
     }
 
     pub(super) fn set_members(&self, roster: &Roster) {
@@ -188,18 +201,13 @@ impl Membership {
 
     /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds an outage.
     pub async fn cut_off(&self) -> String {
-        loop {
-            self.lease_passed.notified().await;
-            if let Some(why) = self.outage() {
-                return why;
-            }
-        }
+        self.lease_alarm.reason(|| self.outage()).await
     }
 
     /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
         if !self.has_lease() {
-            self.lease_passed.notify_waiters();
+            self.lease_alarm.ring();
         }
     }
 

@@ -16,6 +16,8 @@ mod warming;
 
 use std::time::Duration;
 
+use tokio::sync::Notify;
+
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use leadership::{Leadership, Upkeep};
@@ -31,6 +33,26 @@ use crate::engine::Now;
 use crate::metrics::{ClusterGauges, Metrics};
 use crate::store::cluster::backend::Roster;
 use crate::store::cluster::{Mirror, Timing};
+
+/// Wakes the connections of a broker whose lease has passed.
+#[derive(Default)]
+struct LeaseAlarm(Notify);
+
+impl LeaseAlarm {
+    fn ring(&self) {
+        self.0.notify_waiters();
+    }
+
+    /// Resolves at the first ring after which the outage still lasts.
+    async fn reason(&self, outage: impl Fn() -> Option<String>) -> String {
+        loop {
+            self.0.notified().await;
+            if let Some(why) = outage() {
+                return why;
+            }
+        }
+    }
+}
 
 /// The time of a real process. Leases follow the system's clock even where a test sets the broker's.
 pub struct RealTiming {

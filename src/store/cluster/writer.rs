@@ -12,7 +12,7 @@ use super::IS_SMALL;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
-use super::members::{Condition, announce, halted_advice};
+use super::members::{Condition, Description, announce, halted_advice};
 use super::mirror::{Mirror, State};
 use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
@@ -283,6 +283,12 @@ impl Writer {
     /// Removes this broker's row, once it has ended.
     pub fn withdraw(&self) -> Result<(), Unavailable> {
         self.control.lock().withdraw(self.mirror.setup.node, self.mirror.setup.writer)
+    }
+
+    /// Returns the broker that leads after this one has resigned, once its row says so.
+    pub fn successor(&self) -> Result<Option<Description>, Unavailable> {
+        let members = Description::all(&self.control.lock().announce(None, false)?);
+        Ok(members.into_iter().find(|member| member.leads && member.position > self.position()))
     }
 
     /// Removes the row of a broker that has been gone for long.
