@@ -148,6 +148,11 @@ func kadmCalls(bootstrap string) []call {
 		}},
 		{"kadm ListTopics", func() ([]string, error) {
 			topics, err := admin.ListTopicsWithInternal(ctx)
+			// Kafka's Metadata shows a new topic a moment after it is created.
+			for err == nil && !topics.Has(topic) {
+				time.Sleep(100 * time.Millisecond)
+				topics, err = admin.ListTopicsWithInternal(ctx)
+			}
 			return topics.Names(), err
 		}},
 		{"kadm BrokerMetadata", func() ([]string, error) {
