@@ -71,6 +71,10 @@ impl PendingReplies {
         }
     }
 
+    pub fn has_waiters(&self) -> bool {
+        self.shards.iter().any(|shard| shard.lock().places.iter().any(|place| matches!(place, Place::Waiting(..))))
+    }
+
     #[expect(clippy::indexing_slicing, clippy::cast_possible_truncation, reason = "it is a remainder of the length")]
     fn shard(&self, number: u64) -> &Mutex<Shard> {
         &self.shards[number as usize % SHARDS]

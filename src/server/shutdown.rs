@@ -22,8 +22,8 @@ use crate::runtime::retention::SweepMessage;
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a hand-over waits for the requests that are under way. All clients pause meanwhile.
-const HANDOVER_DRAIN: Duration = Duration::from_millis(50);
+/// How often a hand-over looks whether requests are still under way. All clients pause meanwhile.
+const DRAIN_POLL: Duration = Duration::from_millis(10);
 /// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
 /// connection, which it first tries again with growing pauses.
 const REDIRECTING: Duration = Duration::from_secs(1);
@@ -55,9 +55,9 @@ impl Running {
     }
 
     async fn hand_over(self, leader: Leader) {
-        sleep(HANDOVER_DRAIN).await;
-        self.threads.router.abandon();
         let leadership = Arc::clone(&leader.leadership);
+        drop(timeout(leadership.lease() / 2, self.drained()).await);
+        self.threads.router.abandon();
         leader.resign().await;
         let find_successor = async {
             let found = timeout(SUCCESSOR_WAIT, successor_of(&leadership.writer)).await;
@@ -65,6 +65,17 @@ impl Running {
         };
         tokio::join!(find_successor, sleep(REDIRECTING));
         self.crash().await;
+    }
+
+    /// Waits until the requests that are under way have their replies. One that gets none would hang until the ports close,
+    /// and its client would miss the redirection. This costs little, because the resignation waits for the same commit.
+    async fn drained(&self) {
+        // A request may be between two of its steps at one look.
+        let mut idle_looks = 0;
+        while idle_looks < 2 {
+            sleep(DRAIN_POLL).await;
+            idle_looks = if self.threads.router.pending_replies.has_waiters() { 0 } else { idle_looks + 1 };
+        }
     }
 
     /// Stops as in a crash. The directory is not marked clean.

@@ -18,7 +18,7 @@ use oncelog::config::{
 use oncelog::engine::access::{CredentialChange, Principal, ScramMechanism};
 use oncelog::runtime::cluster::{Contact, Description, Standing};
 use oncelog::server::{BackEnds, Dependencies, Running, StartError, start};
-use oncelog::store::cluster::memory::MemJournal;
+use oncelog::store::cluster::memory::{JournalFault, MemJournal};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -217,6 +217,21 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     assert!(misled.try_call(9, &later).is_err(), "a batch overtakes one that was refused");
     assert!(misled.ended().received.is_empty());
     follower.runtime.block_on(async { follower.started.await.unwrap().unwrap().stop().await.unwrap() });
+}
+
+#[test]
+fn a_request_that_waits_for_the_database_is_answered_before_a_handover() {
+    let mut leader = leader(|_| {});
+    let journal = leader.back_ends.journal.clone();
+    let _follower =
+        follower_on(&leader, 2, BackEnds { connect: journal.unaffected(), ..leader.back_ends.connect() }, |_| {});
+    let (mut client, broker) = (leader.connect(), Arc::clone(&leader.running().broker));
+    // The pauses between these attempts add up to about a second.
+    (0..16).for_each(|_| journal.inject(JournalFault::Refused));
+    let created = std::thread::spawn(move || client.create_topic("t", 1));
+    eventually("a request", || (broker.router().pending_replies.has_waiters() || created.is_finished()).then_some(()));
+    leader.stop();
+    assert_eq!(created.join().unwrap(), 0);
 }
 
 #[test]

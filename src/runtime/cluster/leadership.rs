@@ -81,6 +81,10 @@ impl Leadership {
         }
     }
 
+    pub fn lease(&self) -> Duration {
+        Duration::from_millis(self.lease_ms.unsigned_abs())
+    }
+
     /// Whether no append has succeeded for a lease, so that another broker may be leading. Safety does not depend on this.
     /// It only sends clients to look for that broker.
     pub fn is_cut_off(&self) -> bool {
