@@ -4,8 +4,8 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
+use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use super::nodes::Node;
 use super::rights::{Rights, Verdict};
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
@@ -37,26 +37,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if is_any_allowed && request.key_type == GROUP && ctx.broker.catalog().topic(OFFSETS).is_none() {
         create_offsets_topic(ctx).await;
     }
-    let (key_type, mut codes) = (request.key_type, Codes::new(ctx, call));
-    let found = address(&Node::own(ctx, call), key_type, |refusal| codes.of(Some(refusal)));
-    respond(call, request, |key| match authorize(rights, key_type, key) {
+    let (found, mut codes) = (address(ctx, call, request.key_type), Codes::new(ctx, call));
+    let mut address_of = |key: &str| match authorize(rights, request.key_type, key) {
         Ok(()) => found.clone(),
         Err(refusal) => no_coordinator(codes.of(Some(refusal)), None),
-    })
-}
-
-/// Names another broker as the coordinator of every key.
-pub(super) fn name(call: &Call, coordinator: &Node) -> HandlerResult {
-    let request: FindCoordinatorRequest = call.decode()?;
-    let found = address(coordinator, request.key_type, |refusal| call.code(refusal));
-    respond(call, request, |_| found.clone())
-}
-
-fn respond(
-    call: &Call,
-    request: FindCoordinatorRequest,
-    mut address_of: impl FnMut(&str) -> CoordinatorAddress,
-) -> HandlerResult {
+    };
     if call.version < BATCHED {
         let address = address_of(&request.key);
         let response = FindCoordinatorResponse::default()
@@ -93,16 +78,22 @@ async fn create_offsets_topic(ctx: &Ctx) {
 }
 
 /// Every key has the same coordinator. An empty key is accepted here and refused by InitProducerId (T-209).
-fn address(node: &Node, key_type: i8, code_of: impl FnOnce(Refusal) -> i16) -> CoordinatorAddress {
+fn address(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
     match check_key_type(key_type) {
-        Ok(()) => CoordinatorAddress {
-            code: 0,
-            message: None,
-            node_id: node.id.0,
-            host: node.host.clone(),
-            port: i32::from(node.port),
-        },
-        Err(refusal) => no_coordinator(code_of(refusal), Some("Only groups and transactional ids have a coordinator.")),
+        Ok(()) => {
+            let (host, port) = ctx.address_for(&call.peer.listener);
+            CoordinatorAddress {
+                code: 0,
+                message: None,
+                node_id: ctx.broker.identity().node_id,
+                host: convert::text(host),
+                port: i32::from(port),
+            }
+        }
+        Err(refusal) => no_coordinator(
+            Codes::new(ctx, call).of(Some(refusal)),
+            Some("Only groups and transactional ids have a coordinator."),
+        ),
     }
 }
 

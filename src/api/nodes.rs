@@ -36,8 +36,8 @@ fn needs_lingering(call: &Call) -> bool {
 
 /// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as replicas.
 pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
-    let own = Node::own(ctx, call);
-    let id = own.id;
+    let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
+    let own = Node { id, host: text(host), port, rack: None };
     let Some(leadership) = ctx.broker.leadership() else { return (vec![own], Vec::new()) };
     let (view, own) =
         (leadership.membership.view(), Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own });
@@ -52,13 +52,7 @@ pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {
 }
 
 impl Node {
-    /// This broker.
-    pub(super) fn own(ctx: &Ctx, call: &Call) -> Self {
-        let (host, port) = ctx.address_for(&call.peer.listener);
-        Self { id: BrokerId(ctx.broker.identity().node_id), host: text(host), port, rack: None }
-    }
-
-    pub(super) fn of(member: &Description, call: &Call) -> Option<Self> {
+    fn of(member: &Description, call: &Call) -> Option<Self> {
         let contact = member.contact.as_ref()?;
         let (address, rack) = (contact.listener(call.peer.listener.as_str())?, contact.rack.as_deref().map(text));
         Some(Self { id: BrokerId(member.node), host: text(&address.host), port: address.port, rack })

@@ -3,13 +3,12 @@
 use kafka_protocol::messages::FetchRequest;
 
 use super::ctx::{Call, Close, undecodable};
-use super::nodes::Node;
 use super::refused::refused_without_broker;
 use super::service::Handled;
-use super::{api_versions, find_coordinator, sasl};
+use super::{api_versions, sasl};
 use crate::config::Config;
 use crate::engine::Refusal;
-use crate::runtime::cluster::{ClientRules, Description};
+use crate::runtime::cluster::ClientRules;
 use crate::wire::fetch_response::Writer;
 use crate::wire::share::{SharePartition, ShareRequest, ShareResponse, SharedRecords};
 use crate::wire::{Api, codes};
@@ -125,12 +124,6 @@ pub fn answer_without_leader(call: &Call) -> Option<Handled> {
     let refused = (call.api == Api::FindCoordinator)
         .then(|| refused_without_broker(call, call.code(Refusal::CoordinatorNotAvailable)))?;
     refused.unwrap_or_else(|close| Some(close.into()))
-}
-
-/// Answers FindCoordinator for a leader that has resigned. It checks no rights: any client may learn this address from
-/// Metadata, and the successor checks them.
-pub fn name_successor(call: &Call, successor: &Description) -> Option<Handled> {
-    Some(find_coordinator::name(call, &Node::of(successor, call)?).unwrap_or_else(Handled::from))
 }
 
 /// A request within a session may list few of its partitions, so the client must first send a full one.

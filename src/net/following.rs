@@ -153,7 +153,7 @@ impl Shared {
 
     async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
         let served = match self.membership().is_resigning() {
-            true => self.send_away(&peer, request.clone()).await.ok_or_else(|| RESIGNING.to_owned()),
+            true => self.send_away(&peer, request.clone()).await,
             false => self.try_serve(&peer, request.clone()).await,
         };
         served.unwrap_or_else(|why| {
@@ -162,20 +162,26 @@ impl Shared {
         })
     }
 
-    /// Answers for a leader that resigns. FindCoordinator waits for the successor, because each error code would double a
-    /// client's backoff.
-    async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
-        if request.api != Api::FindCoordinator {
-            return (routing::route(request.api) != Route::Empty).then(|| self.answer(peer, request))?;
+    /// Serves for a leader that resigns. It follows its successor for a moment, because an error doubles a client's backoff,
+    /// and some clients give up if a connection closes.
+    async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        let is_answered = routing::route(request.api) != Route::Empty;
+        if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
+            return Ok(handled);
         }
-        let successor = self.membership().successor().await?;
-        let handled = routing::name_successor(&Call::new(peer, request), &successor)?;
-        self.metrics.follower_request(FollowerResult::Redirected);
-        Some(handled)
+        let passed_on = async {
+            self.membership().view_when(|view| view.lead != Lead::Own).await;
+            self.pass_on(peer, request).await
+        };
+        tokio::select! {
+            biased;
+            () = self.membership().leaves() => Err(RESIGNING.to_owned()),
+            handled = passed_on => handled,
+        }
     }
 
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        let route = routing::route(request.api);
         self.membership().outage().map_or(Ok(()), Err)?;
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.
         let is_answered = match self.membership().lead() {
@@ -186,6 +192,12 @@ impl Shared {
         if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
             return Ok(handled);
         }
+        self.pass_on(peer, request).await
+    }
+
+    /// Holds a request until a leader is reached, which may be this broker by then.
+    async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        let (route, deadline) = (routing::route(request.api), Dialer::deadline());
         loop {
             let reached = peer.state.presence.look_after(self.tunnel_of(peer, deadline)).await?;
             let tunnel = match (reached, self.handlers.get()) {

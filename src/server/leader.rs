@@ -9,7 +9,7 @@ use super::following::Member;
 use super::threads::{on_thread, thread};
 use crate::config::{Cluster, Config};
 use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Description, Leadership, Schedule, Upkeep};
+use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, Upkeep};
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
@@ -18,6 +18,7 @@ const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;
 const DAMAGE_MS: u64 = 250;
 const STALL_CHECK_MS: u64 = 1_000;
+const WITHDRAWAL: Duration = Duration::from_secs(1);
 const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
 /// A leader whose coordinator has had no turn during this many checks gives up the lead.
 const STALLED_CHECKS: u32 = 30;
@@ -141,38 +142,39 @@ impl Leader {
         self.leadership.membership.view().followers().next().is_some()
     }
 
-    /// Lets a follower take over at once. If the database is away, this gives up after a lease.
-    pub(super) async fn resign(mut self) {
+    /// Lets a follower take over at once, and returns whether that has worked. If the database is away, this gives up after
+    /// a lease.
+    pub(super) async fn resign(&mut self) -> bool {
         self.stops.clear();
         let writer = Arc::clone(self.writer());
-        let resign = move || {
-            writer.resign()?;
-            if let Err(why) = writer.withdraw() {
-                tracing::debug!(%why, "this broker's row is left to expire");
-            }
-            Ok::<(), StoreError>(())
-        };
         let has_resigned = tokio::select! {
-            resigned = on_thread("resign", resign) => matches!(resigned, Ok(Ok(()))),
+            resigned = on_thread("resign", move || writer.resign()) => matches!(resigned, Ok(Ok(()))),
             () = self.cut_off() => false,
         };
         match has_resigned {
             true => tracing::info!("this broker has resigned"),
             false => tracing::warn!("this broker could not resign: a follower takes over after the lease"),
         }
+        has_resigned
     }
-}
 
-/// Waits until another broker leads, after `writer` has resigned. Returns `None` if the database fails.
-pub(super) async fn successor_of(writer: &Arc<Writer>) -> Option<Description> {
-    loop {
-        let writer = Arc::clone(writer);
-        match on_thread("successor", move || writer.successor()).await.ok()? {
-            Ok(None) => tokio::time::sleep(SUCCESSOR_POLL).await,
-            Ok(found) => return found,
-            Err(why) => {
-                tracing::debug!(%why, "clients are left to find the next leader themselves");
-                return None;
+    /// Frees the node id after a resignation. The successor then takes no further tunnel from this process.
+    pub(super) async fn withdraw(&self) {
+        let writer = Arc::clone(self.writer());
+        let withdrawn = tokio::time::timeout(WITHDRAWAL, on_thread("withdraw", move || writer.withdraw())).await;
+        if !matches!(withdrawn, Ok(Ok(Ok(())))) {
+            tracing::debug!("this broker's row is left to expire");
+        }
+    }
+
+    /// Waits until another broker leads after a resignation, and has the ports forward to it.
+    pub(super) async fn follow_successor(&self) {
+        loop {
+            let writer = Arc::clone(self.writer());
+            match on_thread("successor", move || writer.successor()).await {
+                Ok(Ok(None)) => tokio::time::sleep(SUCCESSOR_POLL).await,
+                Ok(Ok(Some(successor))) => return self.leadership.membership.follow_successor(successor),
+                Ok(Err(_)) | Err(_) => return tracing::debug!("clients are left to find the next leader themselves"),
             }
         }
     }

@@ -9,13 +9,12 @@
 //! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case. A leader
 //! with followers resigns first, and then sends clients to them for a moment.
 
-use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::leader::{Leader, successor_of};
+use super::leader::Leader;
 use super::{Running, StartError, Threads};
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::retention::SweepMessage;
@@ -26,9 +25,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const DRAIN_POLL: Duration = Duration::from_millis(10);
 /// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
 /// connection, which it first tries again with growing pauses.
-const REDIRECTING: Duration = Duration::from_secs(1);
-/// How much of that time FindCoordinator waits for the successor. The rest is left for the answers to go out.
-const SUCCESSOR_WAIT: Duration = Duration::from_millis(800);
+const REDIRECTING: Duration = Duration::from_millis(900);
+/// The time for the answers to the requests that are still held then.
+const LAST_ANSWERS: Duration = Duration::from_millis(100);
 
 impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
@@ -54,17 +53,17 @@ impl Running {
         stop_owners(self.threads, self.leader).await
     }
 
-    async fn hand_over(self, leader: Leader) {
-        let leadership = Arc::clone(&leader.leadership);
-        drop(timeout(leadership.lease() / 2, self.drained()).await);
+    async fn hand_over(self, mut leader: Leader) {
+        drop(timeout(leader.leadership.lease() / 2, self.drained()).await);
         self.threads.router.abandon();
-        leader.resign().await;
-        let find_successor = async {
-            let found = timeout(SUCCESSOR_WAIT, successor_of(&leadership.writer)).await;
-            leadership.membership.set_successor(found.ok().flatten());
-        };
-        tokio::join!(find_successor, sleep(REDIRECTING));
+        let has_resigned = leader.resign().await;
+        drop(tokio::join!(timeout(REDIRECTING, leader.follow_successor()), sleep(REDIRECTING)));
+        leader.leadership.membership.leave();
+        sleep(LAST_ANSWERS).await;
         self.crash().await;
+        if has_resigned {
+            leader.withdraw().await;
+        }
     }
 
     /// Waits until the requests that are under way have their replies. One that gets none would hang until the ports close,
@@ -86,9 +85,11 @@ impl Running {
 }
 
 pub(super) async fn stop_owners(threads: Threads, leader: Option<Leader>) -> Result<(), StartError> {
-    if let Some(leader) = leader {
+    if let Some(mut leader) = leader {
         threads.abandon();
-        leader.resign().await;
+        if leader.resign().await {
+            leader.withdraw().await;
+        }
         return Ok(());
     }
     let ended = tokio::task::spawn_blocking(move || threads.stop()).await;

@@ -202,14 +202,10 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     membership.begin_resigning();
     assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER);
-    assert!(leader.connect().try_call(9, &MetadataRequest::default()).is_err(), "it may name itself as the leader");
-    std::thread::scope(|scope| {
-        let found = scope.spawn(|| find_coordinator(&mut first));
-        leader.stop();
-        // A slow machine may take longer to replace the leader than that waits.
-        let expected = follower.runtime.block_on(membership.successor()).map_or((UNAVAILABLE, -1), |_| (0, 2));
-        assert_eq!(found.join().unwrap(), expected);
-    });
+    let found = std::thread::spawn(move || find_coordinator(&mut first));
+    leader.stop();
+    // A slow machine may take longer to replace the leader than that waits.
+    assert!([(0, 2), (UNAVAILABLE, -1)].contains(&found.join().unwrap()));
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!((kept.end_txn("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
@@ -235,17 +231,19 @@ fn a_request_that_waits_for_the_database_is_answered_before_a_handover() {
 }
 
 #[test]
-fn a_leader_that_has_resigned_names_its_successor() {
+fn a_leader_that_has_resigned_forwards_to_its_successor() {
     let leader = leader(|_| {});
-    let follower = follower(&leader, 2);
+    let _follower = follower(&leader, 2);
     let (mut client, leadership) = (leader.connect(), leader.running().broker.leadership().unwrap());
     assert_eq!((find_coordinator(&mut client), leadership.writer.successor().unwrap()), ((0, 1), None));
     leadership.membership.begin_resigning();
     leadership.writer.resign().unwrap();
-    leadership.membership.set_successor(Some(eventually("a successor", || leadership.writer.successor().unwrap())));
-    let found = client.call(4, &FindCoordinatorRequest::default().with_coordinator_keys(vec![text("a")]));
-    let found = &found.coordinators[0];
-    assert_eq!((found.error_code, found.node_id.0, found.port), (0, 2, follower.kafka.port().into()));
+    leadership.membership.follow_successor(eventually("a successor", || leadership.writer.successor().unwrap()));
+    assert_eq!((find_coordinator(&mut client), client.create_topic("t", 1)), ((0, 2), 0));
+    let metadata = client.metadata(None, false);
+    assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
+    leadership.membership.leave();
+    assert_eq!(find_coordinator(&mut client), (UNAVAILABLE, -1));
 }
 
 #[test]

@@ -263,7 +263,8 @@ impl Broker {
     /// is stopping.
     pub(in crate::runtime) async fn settle_rules(&self) -> bool {
         // Startup answers nobody, and must not wait for the lease of a leader that has died.
-        let Some(leadership) = self.leadership().filter(|it| it.membership.lead() == Lead::Own) else { return true };
+        let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
+        let Some(leadership) = self.leadership().filter(has_served) else { return true };
         let group = leadership.writer.rules_group();
         // Followers apply a group when the next one shows that it is confirmed.
         if leadership.has_settled(group) || !self.confirm_lead().await {

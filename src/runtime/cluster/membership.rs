@@ -81,7 +81,7 @@ pub struct Membership {
     was_reached: OnceLock<()>,
     is_unreached_logged: AtomicBool,
     is_resigning: AtomicBool,
-    successor: SetOnce<Option<Description>>,
+    leaves: SetOnce<()>,
 }
 
 impl Membership {
@@ -101,7 +101,7 @@ impl Membership {
             was_reached: OnceLock::new(),
             is_unreached_logged: AtomicBool::new(false),
             is_resigning: AtomicBool::new(false),
-            successor: SetOnce::new(),
+            leaves: SetOnce::new(),
         }
     }
 
@@ -137,7 +137,7 @@ impl Membership {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
     }
 
-    /// From now on, the leader's ports only send clients away.
+    /// From now on, the leader's ports only send clients to the others.
     pub fn begin_resigning(&self) {
         self.is_resigning.store(true, Ordering::Release);
     }
@@ -146,14 +146,19 @@ impl Membership {
         self.is_resigning.load(Ordering::Acquire)
     }
 
-    /// Ends the wait for [`successor`](Self::successor). Only the first call counts.
-    pub fn set_successor(&self, successor: Option<Description>) {
-        drop(self.successor.set(successor));
+    /// Makes a broker that has resigned forward requests to this one.
+    pub fn follow_successor(&self, successor: Description) {
+        self.view.send_modify(|view| (view.lead, view.members) = (Lead::Other(successor.writer), [successor].into()));
     }
 
-    /// Waits for the broker that leads after this one has resigned. Returns `None` if none has shown soon.
-    pub async fn successor(&self) -> Option<Description> {
-        self.successor.wait().await.clone()
+    /// Ends the forwarding of a broker that has resigned, whose ports are about to close.
+    pub fn leave(&self) {
+        self.leaves.set(()).unwrap_or_default();
+    }
+
+    /// Resolves after [`leave`](Self::leave).
+    pub async fn leaves(&self) {
+        self.leaves.wait().await;
     }
 
     pub(super) fn set_members(&self, roster: &Roster) {
