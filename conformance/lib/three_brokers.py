@@ -5,7 +5,7 @@ The command gets the two followers in BOOTSTRAP, and the leader in LEADER. While
 BROKER_PID_FILE hold the current followers and the current leader's process id.
 
 With --faults, the command is a client of conformance/clients. For each version that it reports, the leader is killed
-once and hands over once, and both are added to the report as scenarios.
+once and hands over once, and both are added to the report as scenarios. FAULTS_OWED_FILE exists until both are over.
 """
 
 import argparse
@@ -32,6 +32,7 @@ class Watch:
     def __init__(self, cluster: Cluster, place: Path) -> None:
         self.cluster = cluster
         self.bootstrap, self.pid = Path(f"{place}.bootstrap"), Path(f"{place}.pid")
+        self.faults_owed = Path(f"{place}.faults-owed")
         self.publish()
 
     def publish(self) -> None:
@@ -58,6 +59,7 @@ class Faults(threading.Thread):
         # The number of scenarios that had ended before each fault, and what happened.
         self.done: dict[str, tuple[int, str]] = {}
         self.trouble = ""
+        watch.faults_owed.touch()
         self.forwarded_before = self._forwarded()
         self.completed_before = _transactions(self.cluster.leader().metrics())
 
@@ -97,8 +99,11 @@ class Faults(threading.Thread):
 
     def run(self) -> None:
         try:
-            self._play("leader-kill", self.cluster.kill_leader)
-            self._play("handover", self.cluster.hand_over)
+            try:
+                self._play("leader-kill", self.cluster.kill_leader)
+                self._play("handover", self.cluster.hand_over)
+            finally:
+                self.watch.faults_owed.unlink()
             while not self.client_is_done.wait(0.25):
                 self.watch.publish()
             self.cluster.await_whole()
@@ -167,6 +172,7 @@ def main() -> int:
         "BOOTSTRAP": cluster.address,
         "BOOTSTRAP_FILE": str(watch.bootstrap),
         "BROKER_PID_FILE": str(watch.pid),
+        "FAULTS_OWED_FILE": str(watch.faults_owed),
         "BROKERS": str(len(NODES)),
         "LEADER": cluster.leader().address,
     }

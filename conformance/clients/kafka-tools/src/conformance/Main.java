@@ -43,7 +43,6 @@ public final class Main {
         scenario("get-offsets", Main::offsets);
         scenario("delete-records", Main::deleteRecords);
         scenario("log-dirs", Main::logDirs);
-        scenario("performance", Main::performance);
         scenario("groups", GroupTools::groups);
         scenario("reset-offsets", GroupTools::resetOffsets);
         scenario("delete-groups", GroupTools::delete);
@@ -51,6 +50,7 @@ public final class Main {
         scenario("find-hanging", TransactionTools::findHanging);
         scenario("abort", TransactionTools::abort);
         scenario("force-terminate", TransactionTools::forceTerminate);
+        scenario("performance", Main::performance);
         Scenarios.end();
     }
 
@@ -215,7 +215,17 @@ public final class Main {
 
     /** Runs the producer performance tool with 50 ms transactions, then the consumer performance tool. */
     private static String performance() throws Exception {
-        String name = topic("performance", 1);
+        String rate = sendAndRead("performance");
+        // All the tools together can end before a killed broker is back.
+        String owed = System.getenv("FAULTS_OWED_FILE");
+        for (int round = 1; owed != null && Files.exists(Path.of(owed)); round++) {
+            rate = sendAndRead("performance-" + round);
+        }
+        return rate;
+    }
+
+    private static String sendAndRead(String what) throws Exception {
+        String name = topic(what, 1);
         List<String> sent = lines(
                 ProducerPerformance::main, "--bootstrap-server", BOOTSTRAP, "--topic", name, "--num-records", "5000",
                 "--record-size", "100", "--throughput", "-1", "--transactional-id", name, "--transaction-duration-ms",
