@@ -126,7 +126,8 @@ impl MemberPorts {
     /// A leader that is cut off cannot learn that another has taken over, and has changed records, users or ACLs.
     fn may_be_deposed(&self) -> Option<String> {
         let admin::State::Running(ops) = &self.leading.get()?.0.state else { return None };
-        ops.broker.leadership()?.outage().filter(|_| self.dialer.membership.view().members.len() > 1)
+        let membership = &self.dialer.membership;
+        ops.broker.leadership()?.outage().filter(|_| membership.is_resigning() || membership.view().members.len() > 1)
     }
 
     /// A port that only reads, or that has its own host names, stays so whatever the leader's settings are.
