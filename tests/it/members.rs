@@ -242,6 +242,7 @@ fn a_leader_that_has_resigned_forwards_to_its_successor() {
     assert_eq!((find_coordinator(&mut client), client.create_topic("t", 1)), ((0, 2), 0));
     let metadata = client.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
+    assert_eq!(request(leader.admin(), "GET /v1/transactions", &[], "").status, 503, "its own state is out of date");
     leadership.membership.leave();
     assert_eq!(find_coordinator(&mut client), (UNAVAILABLE, -1));
 }
