@@ -236,7 +236,9 @@ from_one_replica() {
     start_loop
     step "helm upgrade to this chart leaves the Pod alone" 1 keeps upgrade
     step "helm upgrade to this broker and three replicas" 3 replaces upgrade --set replicas=3,image.tag=check-a
-    step "helm rollback to one replica" 1 replaces change rollback "$release" 1
+    # The manual asks for this step. The earlier broker lists no others, which can hang librdkafka.
+    step "helm upgrade to one replica" 1 upgrade --set replicas=1
+    step "helm rollback to the earlier release" 1 replaces change rollback "$release" 1
     step "helm upgrade to this broker" 1 replaces upgrade --set image.tag=check-a
     step "helm upgrade to three replicas" 3 replaces upgrade --set replicas=3
     check "loop through all of it" end_loop
