@@ -93,7 +93,7 @@ fn run() -> Result<(), Failure> {
                 .map_err(|error| Failure::System(format!("cannot register signal handlers: {error}")))?;
             serve(loaded)
         }
-        Command::Config => Ok(print_config(&load(&flags)?)?),
+        Command::Config => check_config(&load(&flags)?),
         Command::Healthcheck(credentials) => {
             let output = credentials
                 .local_port(&load(&flags)?.config)
@@ -119,6 +119,7 @@ fn run() -> Result<(), Failure> {
             let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
             print(backup::restore(&args.backup, &data_dir, old, args.even_damaged, &verify::damage_in))
         }
+        Command::Import(args) => print(args.run(&load(&flags)?.config)),
         Command::Produce(args) => print(args.run()),
         Command::Consume(args) => args.run().map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
@@ -138,6 +139,12 @@ fn run() -> Result<(), Failure> {
         Command::Version => Ok(writeln!(io::stdout(), "oncelog {}", env!("CARGO_PKG_VERSION"))?),
         Command::Help(text) => Ok(io::stdout().write_all(text.as_bytes())?),
     }
+}
+
+/// The settings are printed first, because they help to understand a refusal.
+fn check_config(loaded: &LoadedConfig) -> Result<(), Failure> {
+    print_config(loaded)?;
+    Ok(server::check(&loaded.config).map_err(|error| ConfigError(error.to_string()))?)
 }
 
 /// Returns the directory that the command names, or else the configured one.

@@ -198,6 +198,11 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
     Layer {
+        part: "cli/import",
+        may_use: &["cli/import", "cli", "client", "store", "engine", "clock", "config"],
+        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
+    },
+    Layer {
         part: "cli/repair",
         may_use: &["cli/repair", "cli/verify", "cli/backup", "cli", "store", "engine", "clock"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite", "std::fs"],

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::Refusal;
 use crate::engine::batch::{RecordsError, decompress_whole};
-use crate::engine::client_metrics::{ClientInstance, MAX_PUSH_BYTES, Report};
+use crate::engine::client_metrics::{ClientInstance, Report};
 use crate::wire::otlp;
 
 /// Zstd, lz4, gzip and snappy, in the order of preference.
@@ -32,7 +32,7 @@ pub(super) fn subscriptions(ctx: &Ctx, call: &Call) -> HandlerResult {
         .with_subscription_id(requested.subscription_id)
         .with_accepted_compression_types(CODECS.to_vec())
         .with_push_interval_ms(requested.interval_ms)
-        .with_telemetry_max_bytes(i32::try_from(MAX_PUSH_BYTES).unwrap_or(i32::MAX))
+        .with_telemetry_max_bytes(i32::try_from(ctx.config.net.max_telemetry_bytes).unwrap_or(i32::MAX))
         // Only the last push is kept, so it has to hold totals.
         .with_delta_temporality(false)
         .with_requested_metrics(requested.metrics.into_iter().map(StrBytes::from_string).collect());
@@ -69,12 +69,13 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
     if requested.metrics.is_empty() {
         return Ok(());
     }
-    let is_terminating = request.terminating;
+    let (is_terminating, max_bytes) = (request.terminating, ctx.config.net.max_telemetry_bytes);
     // A small compressed push can take too long to decode for a network thread.
     let read = move |_| {
         let mut data_points = 0;
         Some(
-            payload(&request).and_then(|bytes| otlp::read(&bytes, |_| data_points += 1).map(|()| (bytes, data_points))),
+            payload(&request, max_bytes)
+                .and_then(|bytes| otlp::read(&bytes, |_| data_points += 1).map(|()| (bytes, data_points))),
         )
     };
     let (payload, data_points) = ctx.broker.codec_pool().work(read).await.unwrap_or(Err(Refusal::InvalidRecord))?;
@@ -92,16 +93,16 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
 }
 
 /// Returns a copy of the uncompressed metrics, which does not keep the frame alive.
-fn payload(request: &PushTelemetryRequest) -> Result<Box<[u8]>, Refusal> {
+fn payload(request: &PushTelemetryRequest, max_bytes: usize) -> Result<Box<[u8]>, Refusal> {
     let (codec, bytes) = (request.compression_type, &*request.metrics);
     if codec != UNCOMPRESSED && !CODECS.contains(&codec) {
         return Err(Refusal::UnsupportedCompressionType);
-    } else if bytes.len() > MAX_PUSH_BYTES {
+    } else if bytes.len() > max_bytes {
         return Err(Refusal::TelemetryTooLarge);
     } else if codec == UNCOMPRESSED || bytes.is_empty() {
         return Ok(bytes.into());
     }
-    decompress_whole(codec.into(), bytes, MAX_PUSH_BYTES).map(Vec::into_boxed_slice).map_err(|error| match error {
+    decompress_whole(codec.into(), bytes, max_bytes).map(Vec::into_boxed_slice).map_err(|error| match error {
         RecordsError::OverBudget => Refusal::TelemetryTooLarge,
         RecordsError::UnknownCodec | RecordsError::Compression | RecordsError::Record => Refusal::InvalidRecord,
     })

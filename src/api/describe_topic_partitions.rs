@@ -18,9 +18,6 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
 use crate::engine::{Refusal, SortedSet};
 
-/// The maximum number of partitions on a page, like Kafka's `max.request.partition.size.limit` (M-236).
-const PAGE: usize = 2000;
-
 /// The first partition of a page. If the topic does not exist, the page begins with the next topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct PageStart {
@@ -44,7 +41,9 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         return call.encode(&DescribeTopicPartitionsResponse::default().with_topics(topics));
     }
     let catalog = ctx.broker.catalog();
-    let capacity = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PAGE);
+    let capacity = usize::try_from(request.response_partition_limit)
+        .unwrap_or(0)
+        .clamp(1, ctx.config.net.max_described_partitions);
     let (rights, all_topics) = (call.rights(ctx), names.is_empty());
     let names = names.into_iter().filter(|name| name.as_str() >= start.topic.as_str());
     let (names, denied) = split(names, |name| rights.topic(Operation::Describe, name));

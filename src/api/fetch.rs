@@ -18,7 +18,7 @@ use super::topic_keys::Named;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Catalog;
 use crate::engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
-use crate::engine::fetch::{FETCH_MAX_BYTES, FetchPosition, Isolation};
+use crate::engine::fetch::{FetchPosition, Isolation};
 use crate::engine::{PartitionId, Refusal, TopicKey};
 use crate::runtime::fetch_sessions::FetchSession;
 use crate::runtime::futures::first;
@@ -38,8 +38,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
     };
     let rights = call.rights(ctx);
-    let (limits, isolation) =
-        (FetchLimits::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
+    let (limits, isolation) = (
+        FetchLimits::of(&request, ctx.config.net.max_fetch_bytes),
+        authorize_follower(rights, &request).and(isolation(&request)),
+    );
     // A full request lists all its partitions. An incremental one lists only the changes to its session.
     let mut named = listed_partitions(call, &request);
     trace_partitions(ctx, call, &named);
@@ -145,8 +147,8 @@ struct FetchLimits {
 }
 
 impl FetchLimits {
-    fn of(request: &FetchRequest) -> Self {
-        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(FETCH_MAX_BYTES);
+    fn of(request: &FetchRequest, limit_bytes: usize) -> Self {
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit_bytes);
         Self {
             max_bytes,
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),

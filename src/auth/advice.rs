@@ -4,27 +4,32 @@ use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error};
 
+use super::tls::of_protocol;
+
 /// Explains an error if TLS caused it. With TLS 1.3 the refusal of a client certificate shows only at the first read.
 pub fn on_error(error: &io::Error) -> Option<String> {
-    use AlertDescription::{BadCertificate, CertificateExpired, CertificateRequired, DecryptError, UnknownCA};
+    use AlertDescription::{
+        BadCertificate, CertificateExpired, CertificateRequired, CertificateUnknown, DecryptError, UnknownCA,
+    };
     use CertificateError::{BadSignature, NotValidForName, NotValidForNameContext, UnknownIssuer};
     let error = error.get_ref()?.downcast_ref::<Error>()?;
     Some(if matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature)) {
         "the broker's certificate is not signed by a trusted CA: name its CA with --ca-file or ONCELOG_CLIENT_CA_FILE"
             .to_owned()
-    } else if let Error::InvalidCertificate(why @ (NotValidForName | NotValidForNameContext { .. })) = error {
+    } else if matches!(error, Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })) {
+        let why = of_protocol(error, "broker");
         format!("{why}: add the name to the broker's certificate (tls.dev_hosts), or use a name that it has")
     } else if matches!(error, Error::AlertReceived(CertificateRequired)) {
         "the broker requires a client certificate: give one with --cert-file and --key-file".to_owned()
-    } else if let Error::AlertReceived(alert @ (BadCertificate | CertificateExpired | DecryptError | UnknownCA)) = error
-    {
-        format!(
-            "the broker refuses the client certificate ({alert:?}): --cert-file must be signed by its tls.client_ca_file"
-        )
+    } else if matches!(error, Error::AlertReceived(CertificateExpired)) {
+        "the broker refuses the client certificate, because it has expired or is not valid yet".to_owned()
+    } else if matches!(error, Error::AlertReceived(BadCertificate | CertificateUnknown | DecryptError | UnknownCA)) {
+        "the broker refuses the client certificate: --cert-file must be in its tls.client_ca_file, or be signed by a CA there"
+            .to_owned()
     } else if matches!(error, Error::InvalidMessage(_)) {
         "the port does not speak TLS: leave out --tls and --ca-file".to_owned()
     } else {
-        error.to_string()
+        of_protocol(error, "broker")
     })
 }
 

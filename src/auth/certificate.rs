@@ -1,12 +1,14 @@
-//! Parses the subject and the expiry of an X.509 certificate. Checking trust is left to rustls.
+//! Parses the fields of an X.509 certificate that the broker uses. Checking signatures and chains is left to rustls.
 //!
 //! The subject is formatted like Java's `X500Principal`, so that ACLs and mapping rules written for Kafka match
 //! (S-801).
 
-use super::AuthError;
+use std::ops::RangeInclusive;
 
-const INTEGER: u8 = 0x02;
-const OBJECT_ID: u8 = 0x06;
+use super::AuthError;
+use super::der::{BOOLEAN, Der, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, SET};
+
+const BIT_STRING: u8 = 0x03;
 const UTF8_STRING: u8 = 0x0c;
 const PRINTABLE_STRING: u8 = 0x13;
 const TELETEX_STRING: u8 = 0x14;
@@ -14,9 +16,14 @@ const IA5_STRING: u8 = 0x16;
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
 const BMP_STRING: u8 = 0x1e;
-const SEQUENCE: u8 = 0x30;
-const SET: u8 = 0x31;
-const VERSION: u8 = 0xa0;
+pub(super) const VERSION: u8 = 0xa0;
+const EXTENSIONS: u8 = 0xa3;
+
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+const KEY_USAGE: &[u8] = &[0x55, 29, 15];
+const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+const BASIC_CONSTRAINTS: &[u8] = &[0x55, 29, 19];
+const NAME_CONSTRAINTS: &[u8] = &[0x55, 29, 30];
 
 /// The attributes that RFC 2253 has names for.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -40,43 +47,95 @@ pub struct Certificate {
     pub not_after_s: i64,
 }
 
-/// Parses a DER certificate. Fields after the subject are not validated.
+/// Parses a DER certificate. Its signature is not checked.
 pub fn parse(der: &[u8]) -> Result<Certificate, AuthError> {
     let parse = || {
-        let mut fields = Der(der).take(SEQUENCE)?.take(SEQUENCE)?;
-        if fields.0.first() == Some(&VERSION) {
-            fields.any()?;
-        }
-        let (_serial, _algorithm, _issuer) = (fields.take(INTEGER)?, fields.take(SEQUENCE)?, fields.take(SEQUENCE)?);
-        let mut validity = fields.take(SEQUENCE)?;
-        let (_not_before, not_after) = (validity.any()?, validity.any()?);
-        Some(Certificate { subject: name(fields.take(SEQUENCE)?)?, not_after_s: timestamp(not_after)? })
+        let fields = Fields::of(der)?;
+        Some(Certificate { subject: name(fields.subject)?, not_after_s: *fields.validity_s()?.end() })
     };
     parse().ok_or(AuthError::Malformed("certificate"))
 }
 
-/// The DER values that have not been read yet.
-struct Der<'a>(&'a [u8]);
+/// The signed part of a certificate.
+pub(super) struct Fields<'a> {
+    /// All fields behind the version.
+    pub(super) unversioned: &'a [u8],
+    pub(super) is_version_1: bool,
+    issuer: Der<'a>,
+    validity: Der<'a>,
+    subject: Der<'a>,
+    /// The whole SubjectPublicKeyInfo.
+    pub(super) public_key: &'a [u8],
+    extensions: Der<'a>,
+}
 
-impl<'a> Der<'a> {
-    /// The tag and the content of the next value.
-    fn any(&mut self) -> Option<(u8, &'a [u8])> {
-        let (&[tag, first], mut rest) = self.0.split_first_chunk()?;
-        let length = match first {
-            0..=0x7f => usize::from(first),
-            0x81..=0x83 => {
-                let bytes = rest.split_off(..usize::from(first & 0x7f))?;
-                bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte))
-            }
-            _ => return None,
-        };
-        let content = rest.split_off(..length)?;
-        self.0 = rest;
-        Some((tag, content))
+pub(super) struct Extension<'a> {
+    pub(super) id: &'a [u8],
+    /// The byte that says whether it is critical, if there is one.
+    pub(super) critical: Option<&'a u8>,
+    value: Der<'a>,
+}
+
+impl<'a> Fields<'a> {
+    pub(super) fn of(certificate: &'a [u8]) -> Option<Self> {
+        Self::of_signed(Der(certificate).take(SEQUENCE)?.0)
     }
 
-    fn take(&mut self, wanted: u8) -> Option<Self> {
-        self.any().and_then(|(tag, content)| (tag == wanted).then_some(Self(content)))
+    /// Parses bytes that begin with the signed part.
+    pub(super) fn of_signed(signed: &'a [u8]) -> Option<Self> {
+        let mut fields = Der(signed).take(SEQUENCE)?;
+        let (is_version_1, unversioned) = (fields.optional(VERSION).is_none(), fields.0);
+        let (_serial, _algorithm, issuer) = (fields.take(INTEGER)?, fields.take(SEQUENCE)?, fields.take(SEQUENCE)?);
+        let (validity, subject, public_key) = (fields.take(SEQUENCE)?, fields.take(SEQUENCE)?, fields.whole()?);
+        let extensions = std::iter::from_fn(|| fields.any()).find(|(tag, _)| *tag == EXTENSIONS);
+        let extensions = extensions.map_or(Some(Der(&[])), |(_, content)| Der(content).take(SEQUENCE))?;
+        Some(Self { unversioned, is_version_1, issuer, validity, subject, public_key, extensions })
+    }
+
+    /// The first and the last second, as Unix timestamps.
+    pub(super) fn validity_s(&self) -> Option<RangeInclusive<i64>> {
+        let mut validity = self.validity;
+        Some(timestamp(validity.any()?)?..=timestamp(validity.any()?)?)
+    }
+
+    pub(super) fn extensions(&self) -> impl Iterator<Item = Extension<'a>> + use<'a> {
+        let mut all = self.extensions;
+        std::iter::from_fn(move || {
+            let mut one = all.take(SEQUENCE)?;
+            let (id, critical) = (one.take(OBJECT_ID)?.0, one.optional(BOOLEAN).and_then(|flag| flag.0.first()));
+            Some(Extension { id, critical, value: one.take(OCTET_STRING)? })
+        })
+    }
+
+    fn extension(&self, id: &[u8]) -> Option<Der<'a>> {
+        self.extensions().find(|extension| extension.id == id).map(|extension| extension.value)
+    }
+
+    /// Whether it may vouch for others. A root of version 1 cannot say so, and is known by having issued itself.
+    pub(super) fn is_authority(&self) -> bool {
+        const SIGNS_CERTIFICATES: u8 = 0x04;
+        let is_ca = |mut value: Der<'_>| Some(value.take(SEQUENCE)?.take(BOOLEAN)?.0 != [0]);
+        let may_sign = |mut value: Der<'_>| Some(value.take(BIT_STRING)?.0.get(1)? & SIGNS_CERTIFICATES != 0);
+        (self.is_version_1 && self.issuer.0 == self.subject.0)
+            || (self.extension(BASIC_CONSTRAINTS).and_then(is_ca) == Some(true)
+                && self.extension(KEY_USAGE).is_none_or(|value| may_sign(value) == Some(true)))
+    }
+
+    /// The issuer of the clients that are admitted because this certificate is trusted.
+    pub(super) fn issuer_of_clients(&self) -> &'a [u8] {
+        if self.is_authority() { self.subject.0 } else { self.issuer.0 }
+    }
+
+    pub(super) fn constrains_names(&self) -> bool {
+        self.extension(NAME_CONSTRAINTS).is_some()
+    }
+
+    /// Returns the subject's last CN, which names the host if the certificate has no alternative names.
+    pub(super) fn host_in_subject(&self) -> Option<String> {
+        let mut subject = Some(self.subject).filter(|_| self.extension(ALTERNATIVE_NAMES).is_none())?;
+        let attributes = std::iter::from_fn(|| subject.take(SET)?.take(SEQUENCE));
+        let common_name = |mut pair: Der<'_>| (pair.take(OBJECT_ID)?.0 == COMMON_NAME).then(|| string(pair.any()?))?;
+        attributes.filter_map(common_name).last()
     }
 }
 

@@ -14,9 +14,9 @@ const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 /// Checks the credentials of SASL clients.
 pub struct Authenticator {
     /// Returns the current users.
-    pub access: Box<dyn Fn() -> Arc<Access> + Send + Sync>,
+    pub access: Arc<dyn Fn() -> Arc<Access> + Send + Sync>,
     /// Present if OAUTHBEARER is configured.
-    pub tokens: Option<Tokens>,
+    pub tokens: Option<Arc<Tokens>>,
 }
 
 /// An exchange that waits for the client's next message.
@@ -58,7 +58,7 @@ impl AuthError {
                 "Authentication failed: Client requested an authorization id that is different from username".to_owned()
             }
             Self::Token(_) | Self::UnknownKey => INVALID_TOKEN.to_owned(),
-            Self::Malformed(_) | Self::Unsupported(_) => format!("Authentication failed: {self}"),
+            Self::Malformed(_) | Self::Unsupported(_) | Self::NoKeys => format!("Authentication failed: {self}"),
             Self::Credentials(_) if mechanism == Mechanism::Plain => {
                 "Authentication failed: Invalid username or password".to_owned()
             }
@@ -97,6 +97,7 @@ impl Authenticator {
         let tokens = self.tokens.as_ref().ok_or(AuthError::Unsupported("OAUTHBEARER without sasl.oauth.jwks"))?;
         let claims = match tokens.verify(bearer.token, from).await {
             Ok(claims) => claims,
+            Err(AuthError::NoKeys) => return Err(AuthError::NoKeys),
             Err(failure) => return Ok(Step::Rejected(failure, INVALID_TOKEN.into())),
         };
         if !bearer.acts_as.is_empty() && bearer.acts_as != claims.subject {

@@ -6,10 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use hyper::header::{ACCEPT, USER_AGENT};
-use hyper::{Request, StatusCode, Uri};
-use rustls::ClientConfig;
+use reqwest::header::ACCEPT;
+use reqwest::{Client, NoProxy, Proxy, StatusCode, Url};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -19,21 +17,52 @@ use super::tls::{self, Trust};
 use super::{AuthError, workers};
 use crate::clock::Clock;
 use crate::config::{Jwks, OAuth};
-use crate::http_client;
 
 /// The minimum time between two reads, however many unknown keys clients name. A file is read at this interval.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a URL is read when no unknown key triggers a read.
-const REFRESH: Duration = Duration::from_secs(300);
+/// How soon a URL is read again after a failure.
+const RETRY: Duration = Duration::from_secs(4);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
-type Fetched = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
+/// A proxy on another machine cannot reach these.
+const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
+
+#[derive(Clone, Default)]
+struct Keys {
+    set: Arc<KeySet>,
+    /// Why the last read has failed, if it has.
+    failure: Option<String>,
+}
+
+impl Keys {
+    /// Whether a token that names another key is known to be wrong.
+    fn are_complete(&self) -> bool {
+        self.failure.is_none() && !self.set.is_empty()
+    }
+}
+
+/// Tells an operator whether tokens can be checked.
+#[derive(Clone, Default)]
+pub struct KeyStatus(Vec<watch::Receiver<Keys>>);
+
+impl KeyStatus {
+    pub fn of<'a>(all: impl Iterator<Item = &'a Tokens>) -> Self {
+        Self(all.map(|tokens| tokens.keys.clone()).collect())
+    }
+
+    /// Why a listener can check no token now.
+    pub fn problem(&self) -> Option<String> {
+        let keys = self.0.iter().map(|keys| keys.borrow().clone()).find(|keys| keys.set.is_empty())?;
+        let why = keys.failure.as_deref().unwrap_or("it has given none that can be used");
+        Some(format!("not ready for token logins without the keys of sasl.oauth.jwks: {why}"))
+    }
+}
 
 /// Checks bearer tokens.
 pub struct Tokens {
     expected: Arc<ExpectedClaims>,
-    keys: watch::Receiver<Arc<KeySet>>,
+    keys: watch::Receiver<Keys>,
     refresh_requested: Arc<Notify>,
     clock: Clock,
     _refresh: JoinSet<()>,
@@ -48,12 +77,21 @@ impl Tokens {
             KeySource::File(_) => source.load().await?,
             KeySource::Url(..) => KeySet::default(),
         };
-        let (publish, keys) = watch::channel(Arc::new(first));
+        let (publish, keys) = watch::channel(Keys { set: Arc::new(first), failure: None });
         let (refresh_requested, mut refresh) = (Arc::new(Notify::new()), JoinSet::new());
-        refresh.spawn(source.refresh_loop(publish, Arc::clone(&refresh_requested)));
-        let OAuth { issuer, audience: audiences, subject_claim, .. } = settings.clone();
+        refresh.spawn(source.refresh_loop(
+            publish,
+            Arc::clone(&refresh_requested),
+            Duration::from_millis(settings.refresh_ms),
+        ));
+        let OAuth { issuer, audience: audiences, subject_claim, clock_skew_seconds, .. } = settings.clone();
         Ok(Self {
-            expected: Arc::new(ExpectedClaims { issuer, audiences, subject_claim }),
+            expected: Arc::new(ExpectedClaims {
+                issuer,
+                audiences,
+                subject_claim,
+                skew_ms: clock_skew_seconds * 1_000,
+            }),
             keys,
             refresh_requested,
             clock,
@@ -61,95 +99,126 @@ impl Tokens {
         })
     }
 
+    /// Fails as [`open`](Self::open) would, without any traffic.
+    pub fn check(settings: &OAuth) -> Result<(), String> {
+        match KeySource::of(settings)? {
+            KeySource::File(path) => KeySet::parse(&super::read(&path)?).map(drop),
+            KeySource::Url(..) => Ok(()),
+        }
+    }
+
     /// A token with an unknown key waits for one more read of the key set: the issuer may have rotated its keys.
     pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Claims, AuthError> {
         let mut keys = self.keys.clone();
-        let check = |keys: &mut watch::Receiver<Arc<KeySet>>| {
-            let (keys, expected) = (Arc::clone(&keys.borrow_and_update()), Arc::clone(&self.expected));
-            let (token, clock) = (token.to_owned(), self.clock.clone());
-            workers::compute(from, move || keys.verify(&token, &expected, clock.now().wall_ms))
-        };
-        let mut verdict = check(&mut keys).await;
-        if verdict == Some(Err(AuthError::UnknownKey)) {
-            self.refresh_requested.notify_one();
-            if keys.changed().await.is_ok() {
-                verdict = check(&mut keys).await;
+        let check = async |keys: &mut watch::Receiver<Keys>| {
+            let (keys, expected) = (keys.borrow_and_update().clone(), Arc::clone(&self.expected));
+            let (token, clock, are_complete) = (token.to_owned(), self.clock.clone(), keys.are_complete());
+            match workers::compute(from, move || keys.set.verify(&token, &expected, clock.now().wall_ms)).await {
+                Some(Err(AuthError::UnknownKey)) if !are_complete => Err(AuthError::NoKeys),
+                verdict => verdict.unwrap_or(Err(AuthError::NoKeys)),
             }
+        };
+        let verdict = check(&mut keys).await;
+        if !matches!(verdict, Err(AuthError::UnknownKey | AuthError::NoKeys)) {
+            return verdict;
         }
-        verdict.unwrap_or(Err(AuthError::Token("could not be checked")))
+        self.refresh_requested.notify_one();
+        keys.changed().await.map_err(|_| AuthError::NoKeys)?;
+        check(&mut keys).await
     }
 }
 
 enum KeySource {
     File(PathBuf),
-    Url(Uri, Option<Arc<ClientConfig>>),
+    Url(Url, Client),
 }
 
 impl KeySource {
     fn of(settings: &OAuth) -> Result<Self, String> {
-        let url: Uri = match &settings.jwks {
+        let url: Url = match &settings.jwks {
             Jwks::File(path) => return Ok(Self::File(path.clone())),
             Jwks::Url(url) => url.parse().map_err(|error| format!("it is not a URL: {error}"))?,
         };
-        let trust = settings.ca_file.as_deref().map_or(Trust::System, Trust::CaFile);
-        let tls = (url.scheme_str() != Some("http")).then(|| tls::client_config(trust, None)).transpose()?;
-        Ok(Self::Url(url, tls))
+        let tls = match url.scheme() {
+            "http" => tls::trusting_nobody()?,
+            _ => tls::client_config(&Trust::file(settings.ca_file.as_deref()), None)?,
+        };
+        // A redirect is an error, so that keys come only from the configured URL.
+        let builder = Client::builder().tls_backend_preconfigured(Arc::unwrap_or_clone(tls)).http1_only().no_proxy();
+        let mut builder = builder.redirect(reqwest::redirect::Policy::none()).user_agent("oncelog");
+        match settings.proxy.as_ref().map(|proxy| Proxy::https(proxy.expose())) {
+            Some(Ok(proxy)) => {
+                builder =
+                    builder.proxy(proxy.no_proxy(NoProxy::from_string(&format!("{LOOPBACK},{}", settings.no_proxy))));
+            }
+            Some(Err(_)) => tracing::warn!("HTTPS_PROXY is not a URL, so sasl.oauth.jwks is read without a proxy"),
+            None => {}
+        }
+        let client = builder.pool_max_idle_per_host(0).build().map_err(|_| "its HTTP client cannot be set up")?;
+        Ok(Self::Url(url, client))
     }
 
-    async fn refresh_loop(self, publish: watch::Sender<Arc<KeySet>>, refresh_requested: Arc<Notify>) {
-        let mut last_error = None;
+    async fn refresh_loop(self, publish: watch::Sender<Keys>, refresh_requested: Arc<Notify>, interval: Duration) {
         loop {
-            let error = self.load().await.map(|keys| publish.send_replace(Arc::new(keys))).err();
-            if let Some(why) = &error {
-                if error != last_error {
+            let loaded = self.load().await;
+            let pause = if loaded.as_ref().is_ok_and(|set| !set.is_empty()) { interval } else { RETRY.min(interval) };
+            // Even without a change, this wakes the tokens that wait for this read.
+            publish.send_modify(|keys| match loaded {
+                Ok(set) => *keys = Keys { set: Arc::new(set), failure: None },
+                Err(why) if keys.failure.as_ref() == Some(&why) => {}
+                Err(why) => {
                     tracing::warn!("sasl.oauth.jwks cannot be used, so the keys stay as they are: {why}");
+                    keys.failure = Some(why);
                 }
-                // Wakes the tokens that wait for this read.
-                publish.send_modify(|_| {});
-            }
-            last_error = error;
+            });
             sleep(MIN_REFRESH_INTERVAL).await;
             if matches!(self, Self::Url(..)) {
-                tokio::select! {
-                    () = refresh_requested.notified() => {}
-                    () = sleep(REFRESH) => {}
-                }
+                drop(timeout(pause, refresh_requested.notified()).await);
             }
         }
     }
 
     async fn load(&self) -> Result<KeySet, String> {
         let read = timeout(FETCH_TIMEOUT, self.read()).await.map_err(|_| format!("no answer in {FETCH_TIMEOUT:?}"))?;
-        KeySet::parse(&read.map_err(|error| error.to_string())?)
+        KeySet::parse(&read?)
     }
 
-    async fn read(&self) -> Fetched {
+    async fn read(&self) -> Result<Vec<u8>, String> {
         match self {
             Self::File(path) => {
                 let path = path.clone();
-                Ok(tokio::task::spawn_blocking(move || super::read(&path)).await??)
+                tokio::task::spawn_blocking(move || super::read(&path)).await.map_err(|error| error.to_string())?
             }
-            Self::Url(url, config) => fetch(url, config.clone()).await,
+            Self::Url(url, client) => fetch(url, client).await,
         }
     }
 }
 
-/// A redirect is an error, so that keys come only from the configured URL.
-async fn fetch(url: &Uri, config: Option<Arc<ClientConfig>>) -> Fetched {
-    let request = Request::get(url)
-        .header(ACCEPT, "application/jwk-set+json, application/json")
-        .header(USER_AGENT, "oncelog")
-        .body(Bytes::new())?;
-    let socket = http_client::connect(url, if config.is_some() { 443 } else { 80 }).await?;
-    let response = match config {
-        Some(config) => {
-            let stream = tls::connect(config, http_client::host(url)?, socket).await?;
-            http_client::send(stream, request, MAX_DOCUMENT_BYTES).await?
-        }
-        None => http_client::send(socket, request, MAX_DOCUMENT_BYTES).await?,
-    };
+async fn fetch(url: &Url, client: &Client) -> Result<Vec<u8>, String> {
+    let request = client.get(url.clone()).header(ACCEPT, "application/jwk-set+json, application/json");
+    let mut response = request.send().await.map_err(|error| explain(&error))?;
     if response.status() != StatusCode::OK {
-        return Err(format!("the server answered {}", response.status()).into());
+        return Err(format!("the server answered {}", response.status()));
     }
-    Ok(response.into_body().into())
+    let mut body = Vec::new();
+    while let Some(part) = response.chunk().await.map_err(|error| explain(&error))? {
+        body.extend_from_slice(&part);
+        if body.len() > MAX_DOCUMENT_BYTES {
+            return Err(format!("it is longer than {MAX_DOCUMENT_BYTES} bytes"));
+        }
+    }
+    Ok(body)
+}
+
+/// Names the causes below the library's own error, which quotes the URL and so perhaps a secret.
+fn explain(error: &reqwest::Error) -> String {
+    let causes: Vec<&(dyn Error + 'static)> = super::causes(error).skip(1).collect();
+    if let Some(tls) = causes.iter().find_map(|cause| cause.downcast_ref()) {
+        return tls::of_protocol(tls, "server");
+    }
+    let last = causes.last().map_or_else(|| "the request has failed".to_owned(), ToString::to_string);
+    match causes.iter().any(|cause| cause.to_string().starts_with("tunnel error")) {
+        true => format!("the proxy in HTTPS_PROXY has not opened a tunnel: {last}"),
+        false => last,
+    }
 }

@@ -5,6 +5,7 @@
 
 pub mod advice;
 pub mod certificate;
+mod der;
 pub mod dev_certs;
 mod exchange;
 mod jwks;
@@ -16,13 +17,14 @@ pub mod scram;
 pub mod tls;
 mod workers;
 
+use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};
 
 use ring::rand::{SecureRandom, SystemRandom};
 use subtle::ConstantTimeEq;
 
 pub use exchange::{Authenticator, Exchange, Identity, Step};
-pub use jwks::Tokens;
+pub use jwks::{KeyStatus, Tokens};
 pub use passwords::Passwords;
 
 /// An authentication failure. The text is for the log and contains no secret. Clients get [`Self::for_client`].
@@ -46,6 +48,9 @@ pub enum AuthError {
     /// The key set may be out of date.
     #[error("sasl.oauth.jwks has no key with the token's key id and algorithm")]
     UnknownKey,
+    /// The token may be valid, so the client must get no answer: it would take a refusal as final.
+    #[error("the token cannot be checked until sasl.oauth.jwks has been read, so the client is left to try again")]
+    NoKeys,
     #[error("the token {0}")]
     Token(&'static str),
 }
@@ -83,6 +88,14 @@ pub fn origin(address: IpAddr) -> IpAddr {
         IpAddr::V4(address) => address.into(),
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
     }
+}
+
+/// Yields the error and its causes, also those within an `io::Error`, which its `source` leaves out.
+pub fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |error| match error.downcast_ref::<std::io::Error>() {
+        Some(error) => error.get_ref().map(|cause| cause as &dyn Error),
+        None => (*error).source(),
+    })
 }
 
 /// Reads a file that a setting names, without the byte order mark that some editors write.

@@ -8,9 +8,6 @@ use serde_json::Value;
 
 use super::{AuthError, scram};
 
-/// How far the issuer's clock may differ from ours (S-843).
-const SKEW_MS: i64 = 30_000;
-
 /// A client's message.
 pub struct Bearer<'a> {
     /// The authorization id; empty if there is none.
@@ -43,6 +40,8 @@ pub struct ExpectedClaims {
     pub audiences: Vec<String>,
     /// The claim that names the user.
     pub subject_claim: String,
+    /// How far the issuer's clock may differ from ours (S-843).
+    pub skew_ms: i64,
 }
 
 /// The claims of a valid token.
@@ -89,6 +88,10 @@ impl KeySet {
         let document: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
         let keys = document.get("keys").and_then(Value::as_array).ok_or("it has no list named \"keys\"")?;
         Ok(Self(keys.iter().filter_map(Key::parse).collect()))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Checks a token's signature and claims (S-843).
@@ -169,10 +172,10 @@ impl ExpectedClaims {
         )]
         let until = |time: &Value| Some(((time.as_f64()? * 1000.0) as i64).saturating_sub(now_ms));
         let left_ms = claims.get("exp").and_then(until).ok_or(AuthError::Token("has no expiry time"))?;
-        if left_ms <= -SKEW_MS {
+        if left_ms <= -self.skew_ms {
             return Err(AuthError::Token("has expired"));
         }
-        if claims.get("nbf").is_some_and(|start| until(start).is_none_or(|wait_ms| wait_ms > SKEW_MS)) {
+        if claims.get("nbf").is_some_and(|start| until(start).is_none_or(|wait_ms| wait_ms > self.skew_ms)) {
             return Err(AuthError::Token("is not valid yet"));
         }
         if self.issuer.is_some() && claims.get("iss").and_then(Value::as_str) != self.issuer.as_deref() {
@@ -189,6 +192,6 @@ impl ExpectedClaims {
         }
         let subject = claims.get(&self.subject_claim).and_then(Value::as_str).filter(|name| !name.trim().is_empty());
         let subject = subject.ok_or(AuthError::Token("names no user in sasl.oauth.subject_claim"))?.to_owned();
-        Ok(Claims { subject, lifetime_ms: if left_ms > 0 { left_ms } else { left_ms + SKEW_MS } })
+        Ok(Claims { subject, lifetime_ms: if left_ms > 0 { left_ms } else { left_ms + self.skew_ms } })
     }
 }

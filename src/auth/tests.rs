@@ -36,7 +36,7 @@ fn first_messages_name_one_user() {
 
 #[tokio::test]
 async fn a_user_deleted_after_the_challenge_is_refused() {
-    let over = |access: Access| Authenticator { access: Box::new(move || Arc::new(access.clone())), tokens: None };
+    let over = |access: Access| Authenticator { access: Arc::new(move || Arc::new(access.clone())), tokens: None };
     let with = over(Access::of([], [("a".to_owned(), Sha256, scram::credential(Sha256, b"p", 4096))]));
     for (later, is_accepted) in [(&with, true), (&over(Access::default()), false)] {
         let (mut client, from) = (scram::Client::new(Sha256, "a", "p"), [127, 0, 0, 1].into());
@@ -51,7 +51,8 @@ async fn a_user_deleted_after_the_challenge_is_refused() {
 fn tokens_of_every_rsa_and_ecdsa_algorithm_are_verified() {
     let json = include_bytes!("test_tokens.json");
     let (keys, all) = (KeySet::parse(json).unwrap(), serde_json::from_slice::<serde_json::Value>(json).unwrap());
-    let expected = ExpectedClaims { issuer: None, audiences: Vec::new(), subject_claim: "name".to_owned() };
+    let expected =
+        ExpectedClaims { issuer: None, audiences: Vec::new(), subject_claim: "name".to_owned(), skew_ms: 30_000 };
     let lifetime = |token: &str, now_ms| keys.verify(token, &expected, now_ms).map(|claims| claims.lifetime_ms);
     for token in all["tokens"].as_object().unwrap().values().map(|token| token.as_str().unwrap()) {
         let lifetimes = [0, 129_999, 130_000].map(|now_ms| lifetime(token, now_ms));
@@ -112,5 +113,5 @@ fn a_pem_file_as_windows_saves_it_is_read() {
     let pem = CertificateParams::default().self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
     let mut file = tempfile::NamedTempFile::new().unwrap();
     std::io::Write::write_all(&mut file, format!("\u{feff}{}", pem.replace('\n', "\r\n")).as_bytes()).unwrap();
-    super::tls::client_config(super::tls::Trust::CaFile(file.path()), None).unwrap();
+    super::tls::client_config(&super::tls::Trust::file(Some(file.path())), None).unwrap();
 }

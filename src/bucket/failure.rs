@@ -1,11 +1,12 @@
 //! Says in one sentence why a request to S3 failed.
 
-use std::error::Error;
 use std::{fmt, io};
 
 use object_store::client::{HttpError, HttpErrorKind};
 use reqwest::Response;
 use rustls::CertificateError;
+
+use crate::auth::causes;
 
 use super::transport::PATIENCE;
 
@@ -31,14 +32,6 @@ pub(super) struct Refusal {
 }
 
 const CHECK_ENDPOINT: &str = "check cluster.bucket_endpoint";
-
-/// Yields the error and its causes, also those within an `io::Error`, which its `source` leaves out.
-fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
-    std::iter::successors(Some(error), |error| match error.downcast_ref::<io::Error>() {
-        Some(error) => error.get_ref().map(|cause| cause as &dyn Error),
-        None => (*error).source(),
-    })
-}
 
 /// Yields the contents of the XML elements that begin with `tag`, if they are single words.
 fn words<'a>(body: &'a str, tag: &'a str) -> impl Iterator<Item = &'a str> {

@@ -8,12 +8,12 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::path::Path;
 use object_store::{BackoffConfig, RetryConfig};
 use reqwest::Url;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
 
 use super::s3::S3;
 use super::transport::Transport;
 use super::{BucketSettings, Credentials};
-use crate::auth::tls::{Trust, client_config};
+use crate::auth::tls::{Trust, client_config, trusting_nobody};
 
 /// A retry begins only this soon after the first try, so that a call to a bucket that is away ends after about ten seconds.
 const RETRY_WINDOW: Duration = Duration::from_secs(2);
@@ -119,17 +119,12 @@ fn with_credentials(mut builder: AmazonS3Builder, settings: &BucketSettings<'_>)
 
 /// Without `is_used` it trusts nobody, so that a machine without CAs can use an `http://` endpoint.
 fn tls_config(settings: &BucketSettings<'_>, is_used: bool) -> Result<ClientConfig, String> {
-    if !is_used {
-        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        return Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
-    }
     let config = match variable(settings, "AWS_CA_BUNDLE") {
+        _ if !is_used => trusting_nobody(),
         Some(file) => {
-            client_config(Trust::CaFile(FilePath::new(&file)), None).map_err(|why| format!("AWS_CA_BUNDLE: {why}"))
+            client_config(&Trust::file(Some(FilePath::new(&file))), None).map_err(|why| format!("AWS_CA_BUNDLE: {why}"))
         }
-        None => client_config(Trust::System, None).map_err(|why| format!("{why} for the bucket in AWS_CA_BUNDLE")),
+        None => client_config(&Trust::System, None).map_err(|why| format!("{why} for the bucket in AWS_CA_BUNDLE")),
     };
     config.map(Arc::unwrap_or_clone)
 }

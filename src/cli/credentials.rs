@@ -9,7 +9,9 @@ use rustls::ClientConfig;
 
 use crate::auth::tls::{Trust, client_config};
 use crate::client::{Bootstrap, Login, Security};
-use crate::config::{CERTS_DIR, ClientAuth, Config, HostPort, Mechanism, Secret};
+use crate::config::{
+    CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, Mechanism, Secret, Source, Store,
+};
 use crate::http::admin_client::{AdminPort, Authorization};
 
 /// How a command secures its connections.
@@ -19,13 +21,13 @@ pub struct Credentials {
     /// Use TLS and trust the system's CAs
     #[arg(long, global = true)]
     pub tls: bool,
-    /// Use TLS and trust the CAs in this PEM file
+    /// Use TLS and trust the certificates in this file, which is PEM or PKCS#12 (password: ONCELOG_CLIENT_CA_PASSWORD)
     #[arg(long, value_name = "FILE", global = true)]
     pub ca_file: Option<PathBuf>,
-    /// Present the client certificate in this PEM file
+    /// Present the client certificate in this file
     #[arg(long, value_name = "FILE", global = true)]
     pub cert_file: Option<PathBuf>,
-    /// The private key of that certificate
+    /// The private key of that certificate (password: ONCELOG_CLIENT_KEY_PASSWORD)
     #[arg(long, value_name = "FILE", global = true)]
     pub key_file: Option<PathBuf>,
     /// Authenticate as this user
@@ -88,11 +90,11 @@ impl Credentials {
         };
         let certs = config.data_dir.join(CERTS_DIR);
         let is_dev = config.dev_certs.is_some() && tls.client_auth == ClientAuth::Required;
-        let identity =
-            self.identity()?.or_else(|| is_dev.then(|| (certs.join("client.crt"), certs.join("client.key"))));
+        let dev = || KeyPairFiles::files(&certs.join("client.crt"), &certs.join("client.key"));
+        let identity = self.identity()?.or_else(|| is_dev.then(dev));
         // The broker's certificate need not name the loopback address.
-        let trust = self.ca_file.as_deref().map_or(Trust::Pinned(&tls.cert_file), Trust::CaFile);
-        Ok(AdminPort { tls: Some(connector(trust, identity.as_ref())?), ..port })
+        let trust = self.ca_file.clone().map_or_else(|| Trust::Pinned(tls.own.cert.clone()), trust);
+        Ok(AdminPort { tls: Some(client_config(&trust, identity.as_ref())?), ..port })
     }
 
     fn tls_config(&self) -> Result<Option<Arc<ClientConfig>>, String> {
@@ -100,17 +102,16 @@ impl Credentials {
         let by_variable = by_variable.map_err(|_| "ONCELOG_CLIENT_TLS must be true or false")?;
         let (ca_file, identity) = (file(self.ca_file.as_deref(), "CA_FILE"), self.identity()?);
         let use_tls = self.tls || by_variable || ca_file.is_some() || identity.is_some();
-        use_tls
-            .then(|| connector(ca_file.as_deref().map_or(Trust::System, Trust::CaFile), identity.as_ref()))
-            .transpose()
+        use_tls.then(|| client_config(&ca_file.map_or(Trust::System, trust), identity.as_ref())).transpose()
     }
 
-    fn identity(&self) -> Result<Option<(PathBuf, PathBuf)>, String> {
+    fn identity(&self) -> Result<Option<KeyPairFiles>, String> {
+        let own = |path| store(path, "ONCELOG_CLIENT_KEY_PASSWORD");
         match (file(self.cert_file.as_deref(), "CERT_FILE"), file(self.key_file.as_deref(), "KEY_FILE")) {
             (Some(_), None) | (None, Some(_)) => {
                 Err("a client certificate needs both --cert-file and --key-file".to_owned())
             }
-            (cert, key) => Ok(cert.zip(key)),
+            (cert, key) => Ok(cert.zip(key).map(|(cert, key)| KeyPairFiles { cert: own(cert), key: own(key) })),
         }
     }
 
@@ -130,8 +131,16 @@ impl Credentials {
     }
 }
 
-fn connector(trust: Trust<'_>, identity: Option<&(PathBuf, PathBuf)>) -> Result<Arc<ClientConfig>, String> {
-    client_config(trust, identity.map(|(cert, key)| (cert.as_path(), key.as_path())))
+fn trust(ca_file: PathBuf) -> Trust {
+    Trust::Store(store(ca_file, "ONCELOG_CLIENT_CA_PASSWORD"))
+}
+
+/// The password is in this variable, or in the file that the same with `_FILE` names.
+fn store(path: PathBuf, password_setting: &'static str) -> Store {
+    let name = password_setting.trim_start_matches("ONCELOG_CLIENT_");
+    let in_file = file(None, &format!("{name}_FILE")).map(Source::File);
+    let password = in_file.or_else(|| variable(name).map(|text| Source::Text(Secret::new(text))));
+    Store { source: Source::File(path), password, password_setting }
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -139,7 +148,8 @@ fn variable(name: &str) -> Option<String> {
 }
 
 fn file(flag: Option<&Path>, name: &str) -> Option<PathBuf> {
-    flag.map(Path::to_path_buf).or_else(|| variable(name).map(PathBuf::from))
+    let path = flag.map(Path::to_path_buf).or_else(|| variable(name).map(PathBuf::from))?;
+    Some(Environment::of_process().expand(&path))
 }
 
 fn secret(flag: Option<&Path>, name: &str) -> Result<Option<Secret>, String> {

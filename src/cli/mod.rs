@@ -17,8 +17,10 @@ pub mod doctor;
 mod errors;
 pub mod fault;
 mod group;
+pub mod import;
 mod json_record;
 mod produce;
+mod progress;
 pub mod repair;
 mod reset;
 mod settings;
@@ -82,6 +84,8 @@ pub enum Command {
     Backup(backup::Backup),
     /// Restore a backup into an empty data directory
     Restore(backup::Restore),
+    /// Copy a running Kafka into a data directory, with its offsets, groups, transactional ids, ACLs and quotas
+    Import(import::Import),
     /// Show and check a cluster, move its lead, upgrade and restore it
     Cluster(cluster::Cluster),
     /// Inject faults into a test broker: timeouts, fencing, lost responses, errors, a reset

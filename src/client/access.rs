@@ -79,6 +79,12 @@ impl Cluster {
 
     /// All ACLs, or those that name one principal.
     pub async fn acls(&mut self, principal: Option<&str>) -> Result<Vec<Acl>, ClientError> {
+        let known = self.acls_or_unknown(principal).await?.into_iter().collect::<Option<_>>();
+        known.ok_or_else(|| ClientError::protocol("DescribeAcls", "an ACL is of a kind that is unknown here"))
+    }
+
+    /// The same, with `None` for each ACL of a kind that is unknown here.
+    pub async fn acls_or_unknown(&mut self, principal: Option<&str>) -> Result<Vec<Option<Acl>>, ClientError> {
         const API: &str = "DescribeAcls";
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(ANY)
@@ -92,8 +98,7 @@ impl Cluster {
         ClientError::check_code(API, response.error_code, response.error_message.as_ref())?;
         let acls =
             response.resources.iter().flat_map(|resource| resource.acls.iter().map(|acl| described(resource, acl)));
-        acls.collect::<Option<_>>()
-            .ok_or_else(|| ClientError::protocol(API, "an ACL is of a kind that is unknown here"))
+        Ok(acls.collect())
     }
 
     /// Adds an ACL. An existing ACL is not an error.

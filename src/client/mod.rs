@@ -7,6 +7,7 @@ mod access;
 mod admin;
 pub mod cluster;
 pub mod connection;
+mod copying;
 pub mod dial;
 mod error;
 mod groups;
@@ -20,6 +21,7 @@ mod share_groups;
 mod topics;
 
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
+pub use copying::TransactionDetails;
 pub use error::ClientError;
 pub use groups::{GroupDetails, GroupOverview, MemberDetails};
 pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};
@@ -32,3 +34,4 @@ pub use topics::{Partition, Setting, SettingOrigin, Topic};
 
 /// The resource type of a topic in DescribeConfigs and IncrementalAlterConfigs.
 const TOPIC: i8 = 2;
+const GROUP: i8 = 32;

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
+use super::{ClientError, Cluster, GROUP, Isolation, OffsetSpec, PartitionName, TOPIC};
 use crate::engine::{SortedMap, sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,8 +98,17 @@ impl Cluster {
 
     /// Returns all settings of a topic, sorted by name.
     pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
+        self.settings_of(TOPIC, topic).await
+    }
+
+    /// The same for a group, whose own settings have the origin [`SettingOrigin::Topic`].
+    pub async fn group_settings(&mut self, group: &str) -> Result<Vec<Setting>, ClientError> {
+        self.settings_of(GROUP, group).await
+    }
+
+    async fn settings_of(&mut self, kind: i8, name: &str) -> Result<Vec<Setting>, ClientError> {
         const API: &str = "DescribeConfigs";
-        let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(topic));
+        let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
         let response = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
         let result =
@@ -203,7 +212,7 @@ fn topic(metadata: &MetadataResponseTopic) -> Topic {
 
 fn setting(config: &DescribeConfigsResourceResult) -> Setting {
     let source = match config.config_source {
-        1 => SettingOrigin::Topic,
+        1 | 8 => SettingOrigin::Topic,
         2..=4 => SettingOrigin::Broker,
         _ => SettingOrigin::Default,
     };

@@ -134,7 +134,9 @@ fn expand(template: &str, environment: &Environment) -> Result<String, String> {
     while let Some((before, after)) = rest.split_once('{') {
         let (name, after) = after.split_once('}').ok_or("a { without its }")?;
         out.push_str(before);
-        out.push_str(&filled(name, environment)?);
+        let value = filled(name, environment)?;
+        let is_bare_ipv6 = value.contains(':') && !out.ends_with('[');
+        out.push_str(&if is_bare_ipv6 { format!("[{value}]") } else { value });
         rest = after;
     }
     out.push_str(rest);

@@ -1,9 +1,11 @@
 //! Translates the `KAFKA_…` variables of Kafka's container images into settings.
 
 use super::accepts::Accepts;
-use super::kafka_names::{ALIASES, Unit, is_ignored, properties};
+use super::kafka_names::{ALIASES, Unit, is_ignored, is_lenient, properties};
+use super::kafka_scopes::Scoped;
 use super::kafka_security::{self, RequestedSecurity};
 use super::sources::{Origin, SourceEntries, entry, unquoted};
+use super::syntax::address_limits;
 use super::table::find;
 use super::{ConfigError, kafka_listeners};
 use crate::engine::SortedMap;
@@ -23,6 +25,7 @@ const RETENTION_KEYS: &[&str] = &[
 ];
 
 /// An environment variable with its full name.
+#[derive(Clone, Copy)]
 pub(super) struct Variable<'a> {
     pub(super) name: &'a str,
     pub(super) value: &'a str,
@@ -39,9 +42,19 @@ pub(super) fn add(
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }
+    // The overrides cannot name hosts here, and without them a limit of 0 would cut their clients down too.
+    let overrides = given.get("max.connections.per.ip.overrides");
+    let names_hosts = overrides.is_some_and(|it| address_limits(&unquoted(it.value).into()).is_err());
+    if names_hosts && let Some(limit) = given.remove("max.connections.per.ip") {
+        match unquoted(limit.value) {
+            "0" => sources.notes.push(format!("{} is ignored, as its overrides are", limit.name)),
+            _ => drop(given.insert("max.connections.per.ip".to_owned(), limit)),
+        }
+    }
     for (property, key, unit) in ALIASES {
         if let Some(variable) = given.get(*property) {
             match unit {
+                Unit::Same if is_lenient(property) => take_or_warn(variable, key, sources),
                 Unit::Same => take(variable, key, sources)?,
                 Unit::Minutes => take_duration(variable, key, "minutes", 60_000, sources)?,
                 Unit::Hours => take_duration(variable, key, "hours", 3_600_000, sources)?,
@@ -49,15 +62,21 @@ pub(super) fn add(
         }
     }
     for (property, key) in properties() {
-        if let Some(variable) = given.get(property) {
-            take(variable, key, sources)?;
+        match given.get(property) {
+            Some(variable) if is_lenient(property) => take_or_warn(variable, key, sources),
+            Some(variable) => take(variable, key, sources)?,
+            None => {}
         }
     }
     sources.entries.extend(kafka_listeners::entries(vars)?);
-    if let Some(security) = security {
-        kafka_security::add(&mut given, security, &kafka_listeners::renamed(vars)?, sources)?;
+    let mut scoped = Scoped::new(given, kafka_listeners::renamed(vars)?);
+    for listener in scoped.listeners() {
+        if let Some(variable) = scoped.take(Some(&listener), "max.connections") {
+            take_or_warn(&variable, &format!("listeners.{listener}.max_connections"), sources);
+        }
     }
-    warn_ignored(&given, sources);
+    security.map_or(Ok(()), |security| kafka_security::add(&mut scoped, security, sources))?;
+    warn_ignored(&scoped.into_unread(), sources);
     Ok(())
 }
 
@@ -112,6 +131,30 @@ fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Resu
     };
     sources.entries.push(entry(key, &text, Origin::Env((*name).to_owned()))?);
     Ok(())
+}
+
+/// Like [`take`], but a bad value leaves the setting as it is.
+pub(super) fn take_or_warn(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) {
+    let (accepts, text) = (find(key).map(|setting| setting.accepts), unquoted(variable.value));
+    let value = match (accepts, text.parse::<i64>(), text.parse::<f64>()) {
+        // Kafka takes a fraction for a rate.
+        (Some(Accepts::Number { .. }), Err(_), Ok(number)) if number >= 1.0 => format!("{:.0}", number.min(1e18)),
+        (Some(Accepts::Choice(_)), ..) => text.to_lowercase(),
+        _ if key == "groups.consumer_assignors" => {
+            text.replace("org.apache.kafka.coordinator.group.assignor.", "").to_lowercase().replace("assignor", "")
+        }
+        _ => text.to_owned(),
+    };
+    let mut own = SourceEntries::default();
+    let checked = take(&Variable { value: &value, ..*variable }, key, &mut own)
+        .and_then(|()| own.entries.iter().zip(accepts).try_for_each(|(entry, accepts)| accepts.check(entry).map(drop)));
+    match checked {
+        Ok(()) => {
+            sources.entries.extend(own.entries);
+            sources.notes.extend(own.notes);
+        }
+        Err(why) => sources.notes.push(format!("{} is ignored, because {why}", variable.name)),
+    }
 }
 
 /// Maps a number into the setting's range, which can be narrower than Kafka's. `None` leaves the setting unchanged.

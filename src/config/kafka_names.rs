@@ -1,5 +1,7 @@
 //! Maps Kafka's broker properties to oncelog's settings.
 
+use figment::value::Value;
+
 use super::accepts::plain;
 use super::settings::SETTINGS;
 use super::{Config, budgets};
@@ -24,6 +26,8 @@ pub(super) enum Unit {
 /// overrides them all.
 pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("create.topics", "create_topics", Unit::Same),
+    ("log.cleaner.dedupe.buffer.size", "memory.compaction_bytes", Unit::Same),
+    ("log.cleaner.io.max.bytes.per.second", "topics.compaction_bytes_per_second", Unit::Same),
     ("log.dir", "data_dir", Unit::Same),
     ("log.message.timestamp.difference.max.ms", "topics.message_timestamp_after_max_ms", Unit::Same),
     ("log.message.timestamp.difference.max.ms", "topics.message_timestamp_before_max_ms", Unit::Same),
@@ -31,7 +35,32 @@ pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("log.retention.minutes", "topics.retention_ms", Unit::Minutes),
     ("log.roll.hours", "topics.segment_ms", Unit::Hours),
     ("log.roll.jitter.hours", "topics.segment_jitter_ms", Unit::Hours),
+    ("max.connections.per.ip", "net.max_connections_per_ip", Unit::Same),
+    ("max.connections.per.ip.overrides", "net.max_connections_by_ip", Unit::Same),
 ];
+
+/// The beginnings of the properties that a release has ignored. A bad value must not stop a broker that it has started,
+/// so it causes only a warning. Every property that is read from now on belongs here.
+const LENIENT: &[&str] = &[
+    "broker.rack",
+    "fetch.max.bytes",
+    "group.consumer.assignors",
+    "group.consumer.m",
+    "group.share.",
+    "log.cleaner.dedupe.",
+    "log.cleaner.io.",
+    "max.connections.per.ip",
+    "max.incremental.",
+    "max.request.",
+    "sasl.oauthbearer.clock.",
+    "sasl.oauthbearer.jwks.endpoint.refresh.",
+    "ssl.enabled.protocols",
+    "telemetry.",
+];
+
+pub(super) fn is_lenient(property: &str) -> bool {
+    LENIENT.iter().any(|start| property.starts_with(start))
+}
 
 /// Properties that are ignored without a warning. They are common in compose files and mean nothing on a single broker.
 const IGNORED: &[&str] = &[
@@ -44,6 +73,7 @@ const IGNORED: &[&str] = &[
     "create.topics.separator",
     "default.replication.factor",
     "enable.kraft",
+    "group.share.assignors",
     "inter.broker.protocol.version",
     "kraft.cluster.id",
     "log.cleaner.enable",
@@ -89,12 +119,16 @@ pub struct Property {
     pub set: bool,
 }
 
+fn text(value: &Value) -> String {
+    value.as_array().map_or_else(|| plain(value), |items| items.iter().map(plain).collect::<Vec<_>>().join(","))
+}
+
 impl Config {
     /// Returns the settings that DescribeConfigs reports.
     pub fn properties(&self) -> Vec<Property> {
         let builtin = Self::builtin();
         let one = |(name, key): (&'static str, &'static str)| {
-            let (value, before) = (plain(&self.property(name)?), plain(&builtin.property(name)?));
+            let (value, before) = (text(&self.property(name)?), text(&builtin.property(name)?));
             // A default that was lowered to fit the available memory still counts as a default.
             let is_lower = matches!((value.parse::<i64>(), before.parse::<i64>()), (Ok(now), Ok(then)) if now < then);
             let lowered = is_lower && budgets::is_derived(key);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::address::{Advertised, HostPort};
 use super::sources::{Entry, Environment, Origin};
 use super::values::Values;
-use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
+use super::{Config, ConfigError, ConsoleBind, Mechanism, OAuth, Protocol, Tls, nearest};
 use crate::engine::{SortedMap, SortedSet};
 
 /// The listeners that are open, by name.
@@ -21,6 +21,11 @@ pub struct Listener {
     pub tls: Option<Tls>,
     /// The SASL mechanisms that it offers; empty if it does not use SASL.
     pub mechanisms: Vec<Mechanism>,
+    /// This and the following are set only if the listener overrides the general setting.
+    pub oauth: Option<OAuth>,
+    pub max_reauth_ms: Option<i64>,
+    /// It applies in addition to `net.max_connections`.
+    pub max_connections: Option<usize>,
 }
 
 impl Listener {
@@ -90,6 +95,9 @@ impl Listeners {
     /// Returns the listener, first adding it on a free loopback port if it does not exist.
     pub fn open(&mut self, name: ListenerName) -> &mut Listener {
         self.0.entry(name).or_insert_with(|| Listener {
+            oauth: None,
+            max_reauth_ms: None,
+            max_connections: None,
             bind: HostPort::new("127.0.0.1", 0),
             advertised: Advertised { host: "localhost".to_owned(), port: None },
             tls: None,
@@ -151,7 +159,8 @@ pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<List
             })?,
             None => automatic,
         };
-        open.0.insert(name, Listener { bind, advertised, tls: None, mechanisms: Vec::new() });
+        let listener = open.open(name);
+        (listener.bind, listener.advertised) = (bind, advertised);
     }
     Ok(open)
 }
@@ -195,6 +204,21 @@ pub(super) fn check_distinct(config: &Config) -> Result<(), ConfigError> {
         }
     }
     Ok(())
+}
+
+/// Lets a Pod with an IPv6 address listen on it. A chart cannot write `[::]` itself: it does not know the Pod's addresses,
+/// and a kernel without IPv6 refuses that address.
+pub(super) fn cover_pod_addresses(config: &mut Config, environment: &Environment) {
+    if !environment.vars.get("POD_IPS").is_some_and(|addresses| addresses.contains(':')) {
+        return;
+    }
+    let console = match &mut config.console.bind {
+        ConsoleBind::IfFree(bind) | ConsoleBind::Required(bind) => Some(bind),
+        ConsoleBind::Off => None,
+    };
+    let listeners = config.listeners.iter_mut().map(|(_, listener)| &mut listener.bind);
+    let binds = listeners.chain([&mut config.admin.bind, &mut config.cluster.bind]).chain(console);
+    binds.filter(|bind| bind.host == "0.0.0.0").for_each(|bind| bind.host = "::".to_owned());
 }
 
 fn is_wildcard(address: &HostPort) -> bool {

@@ -32,9 +32,11 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     config.listeners = listeners::resolve(&values, environment)?;
     console::require_chosen_port(&mut config.console.bind, &values);
     cluster::resolve_tunnel(&mut config, &values, environment)?;
+    listeners::cover_pod_addresses(&mut config, environment);
     listeners::check_distinct(&config)?;
-    security::resolve(&mut config, &values, &environment.dir)?;
+    security::resolve(&mut config, &values, environment, &mut notes)?;
     cluster::resolve(&mut config, &values, environment)?;
+    notes.extend(config.groups.warnings());
     notes.extend(security::warnings(&config, &values)?);
     Ok(LoadedConfig { values: effective_values(&values)?, config, notes })
 }

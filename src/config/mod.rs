@@ -22,7 +22,8 @@
 //! A row can differ in these ways:
 //!
 //! - `kafka "some.property",` before the description lets that property's `KAFKA_…` variable set it. If DescribeConfigs
-//!   reports the property, the row has no default, because the tables of `engine/catalog` hold it.
+//!   reports the property, the row has no default, because the tables of `engine/catalog` hold it. List the property
+//!   in `LENIENT` in `kafka_names.rs`.
 //! - A field that may have no value is an `Option`, and its row has no default.
 //! - A choice between words has an enum in `choices!`, at the end of `settings.rs`.
 //! - A row without a type has no field. Code in this folder reads it by its key, and fills in a `[resolved]` field.
@@ -36,10 +37,15 @@ mod console;
 mod declared;
 mod defaults;
 mod flags;
+mod groups;
+mod home;
 mod kafka_env;
 mod kafka_listeners;
 mod kafka_names;
+mod kafka_scopes;
 mod kafka_security;
+mod kafka_stores;
+mod kafka_users;
 mod limits;
 mod listeners;
 mod load;
@@ -59,7 +65,6 @@ mod volumes;
 
 use std::sync::LazyLock;
 
-use crate::engine::group::GroupConfig;
 use crate::engine::partition::TxnProtocol;
 
 pub use acls::DeclaredAcl;
@@ -72,7 +77,7 @@ pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
 pub use memory::{AvailableMemory, MemorySource};
 pub use secret::Secret;
-pub use security::{CERTS_DIR, Jwks, Mechanism, OAuth, Protocol, Tls};
+pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, Source, Store, Tls};
 pub use settings::*;
 pub use sources::{Environment, Origin};
 pub use syntax::certificate_host;
@@ -108,22 +113,6 @@ impl Transactions {
     /// The newest protocol that clients are offered.
     pub fn protocol(&self) -> TxnProtocol {
         if self.version >= 2 { TxnProtocol::EpochPerTransaction } else { TxnProtocol::Classic }
-    }
-}
-
-impl Groups {
-    /// The values that the engine's groups need.
-    pub fn config(&self) -> GroupConfig {
-        // A session lasts at least three intervals, so that one late heartbeat does not end it.
-        let longest_interval_ms = (self.consumer_session_timeout_ms / 3).max(1);
-        GroupConfig {
-            min_session_timeout_ms: self.min_session_timeout_ms,
-            max_session_timeout_ms: self.max_session_timeout_ms,
-            initial_rebalance_delay_ms: self.initial_rebalance_delay_ms,
-            consumer_session_timeout_ms: self.consumer_session_timeout_ms,
-            consumer_heartbeat_interval_ms: self.consumer_heartbeat_interval_ms.min(longest_interval_ms),
-            max_size: self.max_size,
-        }
     }
 }
 

@@ -1,11 +1,13 @@
 //! Declares every setting, in the order that `oncelog config` prints. The top of `mod.rs` explains a row.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::accepts::Accepts::{
     self, Address, AddressOrOff, Advertised, Age, Choice, Directory, Hosts, Level, Parsed, Switch, Words,
 };
 use super::accepts::{bytes, count, ms};
+use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
@@ -13,6 +15,7 @@ use super::{
     Secret, Tls,
 };
 use crate::engine::SortedSet;
+use crate::engine::client_metrics::MAX_PUSH_BYTES;
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
 const INT: i64 = i32::MAX as i64;
@@ -21,6 +24,8 @@ const YEARS: i64 = 10 * 365 * 24 * 3_600_000;
 const MIB: i64 = 1 << 20;
 
 const FILE: Accepts = Parsed(Syntax::File);
+const STORE: Accepts = Parsed(Syntax::Store);
+const PASSWORD: Accepts = Parsed(Syntax::SecretText("a password"));
 const PROTOCOL: Accepts = Parsed(Syntax::Protocol);
 const CODECS: &[&str] = &["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"];
 const CLIENT_AUTH: Accepts = Choice(ClientAuth::WORDS);
@@ -78,12 +83,18 @@ settings! {
         }
     }
 
-    tls.cert_file, FILE, "PEM certificate chain of the broker; reloaded when it changes";
-    tls.key_file, FILE, "unencrypted PEM private key of the broker";
-    tls.client_ca_file, FILE, "PEM certificates of the CAs that sign client certificates";
+    tls.cert_file, STORE, "certificate chain of the broker, as PEM or PKCS#12; reloaded when it changes";
+    tls.key_file, STORE, "private key of the broker, as PEM or PKCS#12";
+    tls.key_password, PASSWORD, "password of an encrypted key or of its store";
+    tls.key_password_file, FILE, "file that contains that password";
+    tls.client_ca_file, STORE, "trusted certificates of clients or of their CAs, as PEM or PKCS#12";
+    tls.client_ca_password, PASSWORD, "password of that file, if it is PKCS#12";
+    tls.client_ca_password_file, FILE, "file that contains that password";
     tls.client_auth = "none", CLIENT_AUTH, "whether SSL listeners ask for client certificates";
     tls.principal_rules = "DEFAULT", Parsed(Syntax::Text("Kafka's mapping rules")),
         "maps certificate subjects to users";
+    tls.versions = "TLSv1.2,TLSv1.3", Words(TLS_VERSIONS), "versions of TLS that are offered";
+    tls.cipher_suites = "", Parsed(Syntax::Names), "IANA names of the cipher suites that may be offered; default: all";
     tls.dev_certs = false, Switch, "generate and use test certificates, stored in certs/ in the data directory";
     tls.dev_hosts = "", Parsed(Syntax::CertificateHosts), "additional host names for the test server certificate";
 
@@ -96,8 +107,10 @@ settings! {
         oauth.jwks, Parsed(Syntax::Jwks), "JSON Web Key Set that verifies OAUTHBEARER tokens";
         oauth.ca_file, FILE, "PEM CA certificates for the JWKS URL; default: the system's CAs";
         oauth.issuer, Parsed(Syntax::Text("an issuer's name")), "required iss claim; default: any";
-        oauth.audience = "", Parsed(Syntax::Audience), "accepted values of the aud claim; required with a JWKS";
+        oauth.audience = "", Parsed(Syntax::Names), "accepted values of the aud claim; default: tokens must have none";
         oauth.subject_claim = "sub", Parsed(Syntax::Text("a claim's name")), "token claim with the user name";
+        oauth.clock_skew_seconds = 30, count("seconds", 0, INT), "how far the issuer's clock may differ";
+        oauth.refresh_ms = 300_000, ms(1_000, YEARS), "interval at which a JWKS URL is read";
         [resolved] {
             oauth: Option<OAuth>,
         }
@@ -152,7 +165,7 @@ settings! {
         bucket_credentials: BucketCredentials = "keys", Choice(BucketCredentials::WORDS),
             "keys and web-identity read the usual AWS_ variables; only instance asks the machine's metadata service";
         node_id = "1", Parsed(Syntax::NodeId), "this broker's id, which must differ from that of the others; ordinal: the Pod's ordinal plus one";
-        rack: Option<String>, Parsed(Syntax::Text("a name")), "rack or zone that clients are told for this broker";
+        rack: Option<String>, Parsed(Syntax::Text("a name")), kafka "broker.rack", "rack or zone that clients are told for this broker";
         bind, Address, "bind address for requests that other brokers forward; default: a listener's host and port 9646, or a free port";
         advertised, Advertised, "address at which the other brokers reach cluster.bind; default: the bind address or host name";
         lease_ms: i64 = 2_000, ms(1_000, INT), "silence of the leader after which a follower takes over";
@@ -178,6 +191,8 @@ settings! {
         auto_create: bool, Switch, kafka "auto.create.topics.enable",
             "create a missing topic when a client requests its metadata";
         allow_delete: bool, Switch, kafka "delete.topic.enable", "allow clients to delete topics";
+        accept_replication_factor: bool = false, Switch,
+            "on a single node, create a topic with one replica if a client asks for more, instead of refusing it";
         offer_ids: OfferIds = "auto", Choice(OfferIds::WORDS),
             "offer topic ids for records and offsets; auto offers them to all clients but franz-go";
         default_partitions: i32, count("partitions", 1, 10_000), kafka "num.partitions",
@@ -256,6 +271,54 @@ settings! {
             "heartbeat interval of consumers with group.protocol=consumer; at most a third of their session timeout is used";
         // A full group refuses new members (G-418).
         max_size: usize, count("members", 1, INT), kafka "group.max.size", "maximum number of members in a group";
+        consumer_max_size: Option<usize>, count("members", 1, INT), kafka "group.consumer.max.size",
+            "the same for a group with group.protocol=consumer; default: groups.max_size";
+        consumer_assignors: Vec<String>, Words(&["uniform", "range"]), kafka "group.consumer.assignors",
+            "assignors that members with group.protocol=consumer may choose; the first is the default";
+        consumer_migration_policy: MigrationPolicy, Choice(MigrationPolicy::WORDS),
+            kafka "group.consumer.migration.policy", "whether a group with members may change to and from group.protocol=consumer";
+        share_session_timeout_ms: Option<i32>, ms(1_000, 3_600_000), kafka "group.share.session.timeout.ms",
+            "session timeout in a share group; default: groups.consumer_session_timeout_ms";
+        share_heartbeat_interval_ms: Option<i32>, ms(100, 1_200_000), kafka "group.share.heartbeat.interval.ms",
+            "heartbeat interval in a share group; default: groups.consumer_heartbeat_interval_ms";
+        share_record_lock_duration_ms: i32, ms(1_000, 3_600_000), kafka "group.share.record.lock.duration.ms",
+            "time that a member of a share group has to acknowledge a record";
+        share_delivery_count_limit: i16, count("deliveries", 2, 25), kafka "group.share.delivery.count.limit",
+            "how often a share group delivers a record at most";
+        share_partition_max_record_locks: i32, count("records", 100, 10_000), kafka "group.share.partition.max.record.locks",
+            "how far a share group may read beyond its oldest unfinished record";
+        share_max_size: Option<usize>, count("members", 1, 1_000), kafka "group.share.max.size",
+            "maximum number of members in a share group; default: groups.max_size, up to 1000";
+        share_max_sessions: usize, count("sessions", 1, 100_000), kafka "group.share.max.share.sessions",
+            "maximum number of members of all share groups that fetch at a time";
+        consumer_min_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.consumer.min.session.timeout.ms",
+            "lowest consumer.session.timeout.ms that a group's config may have";
+        consumer_max_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.consumer.max.session.timeout.ms",
+            "highest consumer.session.timeout.ms that a group's config may have";
+        consumer_min_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.consumer.min.heartbeat.interval.ms",
+            "lowest consumer.heartbeat.interval.ms that a group's config may have";
+        consumer_max_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.consumer.max.heartbeat.interval.ms",
+            "highest consumer.heartbeat.interval.ms that a group's config may have";
+        share_min_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.share.min.session.timeout.ms",
+            "lowest share.session.timeout.ms that a group's config may have";
+        share_max_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.share.max.session.timeout.ms",
+            "highest share.session.timeout.ms that a group's config may have";
+        share_min_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.share.min.heartbeat.interval.ms",
+            "lowest share.heartbeat.interval.ms that a group's config may have";
+        share_max_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.share.max.heartbeat.interval.ms",
+            "highest share.heartbeat.interval.ms that a group's config may have";
+        share_min_record_lock_duration_ms: i32, ms(1_000, 3_600_000), kafka "group.share.min.record.lock.duration.ms",
+            "lowest share.record.lock.duration.ms that a group's config may have";
+        share_max_record_lock_duration_ms: i32, ms(1_000, 3_600_000), kafka "group.share.max.record.lock.duration.ms",
+            "highest share.record.lock.duration.ms that a group's config may have";
+        share_min_delivery_count_limit: i32, count("deliveries", 2, 25), kafka "group.share.min.delivery.count.limit",
+            "lowest share.delivery.count.limit that a group's config may have";
+        share_max_delivery_count_limit: i32, count("deliveries", 2, 25), kafka "group.share.max.delivery.count.limit",
+            "highest share.delivery.count.limit that a group's config may have";
+        share_min_partition_max_record_locks: i32, count("records", 100, 10_000), kafka "group.share.min.partition.max.record.locks",
+            "lowest share.partition.max.record.locks that a group's config may have";
+        share_max_partition_max_record_locks: i32, count("records", 100, 10_000), kafka "group.share.max.partition.max.record.locks",
+            "highest share.partition.max.record.locks that a group's config may have";
         // The offsets of an empty group expire after this time (O-642).
         offsets_retention_minutes: i32, count("minutes", 1, INT), kafka "offsets.retention.minutes",
             "retention of an empty group's offsets";
@@ -280,6 +343,8 @@ settings! {
             "maximum number of connections on all listeners";
         max_connections_per_ip: usize = 1_000_000, count("connections", 1, INT),
             "maximum number of connections per IP address";
+        max_connections_by_ip: Vec<(IpAddr, usize)> = "", Parsed(Syntax::AddressLimits),
+            "exceptions to net.max_connections_per_ip";
         max_unauthenticated_bytes: usize = 65_536, bytes(1_024, INT), "maximum request size before authentication";
         authentication_timeout_ms: i64 = 10_000, ms(1, INT), "time limit for the TLS and SASL handshakes";
         // The maximum size of a request frame (V-101).
@@ -290,6 +355,13 @@ settings! {
         // A connection without traffic is closed after this time (V-141).
         idle_timeout_ms: i64, ms(1_000, INT), kafka "connections.max.idle.ms",
             "idle time after which a connection is closed";
+        max_fetch_bytes: usize, bytes(1_024, 57_671_680), kafka "fetch.max.bytes",
+            "maximum size of the records in a Fetch response, except for a larger first batch";
+        max_fetch_sessions: usize, count("sessions", 0, INT), kafka "max.incremental.fetch.session.cache.slots",
+            "maximum number of fetch sessions";
+        max_described_partitions: usize, count("partitions", 1, 10_000), kafka "max.request.partition.size.limit",
+            "maximum number of partitions in a DescribeTopicPartitions response";
+        max_telemetry_bytes: usize, bytes(1, MAX_PUSH_BYTES as i64), kafka "telemetry.max.bytes", "maximum size of the metrics that a client pushes";
     }
 
     /// The memory limit and the budgets. `budgets.rs` lowers their defaults if less memory is available.
@@ -394,6 +466,14 @@ choices! {
         Auto = "auto",
         Always = "always",
         Never = "never",
+    }
+
+    /// The directions in which a group with members may change its protocol.
+    MigrationPolicy {
+        Bidirectional = "bidirectional",
+        Upgrade = "upgrade",
+        Downgrade = "downgrade",
+        Disabled = "disabled",
     }
 
     LogFormat {

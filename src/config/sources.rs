@@ -11,8 +11,11 @@ use super::flags::Flags;
 use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
 use super::table::{find, variable};
-use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
+use super::{ConfigError, defaults, home, kafka_env, listeners, nearest, otel_env};
 use crate::engine::SortedMap;
+
+/// The variables of the project's compose file and scripts, which may be exported where a broker starts.
+const NOT_SETTINGS: &[&str] = &["IMAGE", "REVISION", "TOOLS"];
 
 /// The process's environment. It is passed as an argument so that tests can supply their own.
 #[derive(Clone, Default)]
@@ -98,7 +101,7 @@ pub(super) struct SourceEntries {
 /// Reads every source.
 pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<SourceEntries, ConfigError> {
     let mut files = defaults::load(environment)?;
-    if let Some((path, text)) = file(flags, &environment.dir)? {
+    if let Some((path, text)) = file(flags, environment)? {
         files.extend(from_toml(&path, &text, &Origin::File(path.clone()))?);
     }
     let sources = above(files.clone(), flags, environment, None)?;
@@ -123,13 +126,14 @@ fn above(
     }
     listeners::check_protocols(&sources.entries)?;
     defaults::yield_to_user(&mut sources, environment);
+    home::expand_all(&mut sources.entries, environment, &mut sources.notes);
     Ok(sources)
 }
 
 /// Reads the `--config` file, or else `oncelog.toml` if it exists.
-fn file(flags: &Flags, dir: &Path) -> Result<Option<(PathBuf, String)>, ConfigError> {
-    let path = flags.config.clone().unwrap_or_else(|| PathBuf::from("oncelog.toml"));
-    match std::fs::read_to_string(dir.join(&path)) {
+fn file(flags: &Flags, environment: &Environment) -> Result<Option<(PathBuf, String)>, ConfigError> {
+    let path = environment.expand(flags.config.as_deref().unwrap_or(Path::new("oncelog.toml")));
+    match std::fs::read_to_string(environment.dir.join(&path)) {
         Ok(text) => Ok(Some((path, text))),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound && flags.config.is_none() => Ok(None),
         Err(error) => Err(ConfigError(format!("cannot read the configuration file {}: {error}", path.display()))),
@@ -183,7 +187,7 @@ fn from_env(vars: &SortedMap<String, String>, sources: &mut SourceEntries) -> Re
             }
             continue;
         }
-        if rest == "TOOLS" || rest.starts_with("CLIENT_") || name == defaults::VARIABLE {
+        if NOT_SETTINGS.contains(&rest) || rest.starts_with("CLIENT_") || name == defaults::VARIABLE {
             continue;
         }
         if of_kubernetes(rest) {

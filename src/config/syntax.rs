@@ -5,11 +5,13 @@ use std::net::IpAddr;
 use figment::value::Value;
 
 use super::secret::HIDDEN;
-use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, acls, users};
+use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, Source, acls, users};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Syntax {
     File,
+    /// A file of certificates or a key, or their PEM text.
+    Store,
     /// Any text, with a description of what is expected.
     Text(&'static str),
     /// The same, but it is never shown.
@@ -21,8 +23,9 @@ pub(super) enum Syntax {
     Protocol,
     Mechanisms,
     Jwks,
-    Audience,
+    Names,
     CertificateHosts,
+    AddressLimits,
     Principals,
     Users,
     Acls,
@@ -46,6 +49,7 @@ impl Syntax {
         Ok(match self {
             Self::File if text(value)?.contains("-----BEGIN") => return Err("it is PEM text".to_owned()),
             Self::PlainUrl(_) if text(value)?.contains(['@', '?']) => return Err("it has a user or a query".to_owned()),
+            Self::Store => Source::of(text(value)?).to_string(),
             Self::File | Self::Text(_) | Self::PlainUrl(_) => text(value)?.to_owned(),
             Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
             Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),
@@ -60,8 +64,9 @@ impl Syntax {
                 Jwks::File(path) => path.display().to_string(),
                 Jwks::Url(url) => url.split_once('?').map_or(url.clone(), |(page, _)| format!("{page}?{HIDDEN}")),
             },
-            Self::Audience => list(value, ',')?.join(","),
+            Self::Names => list(value, ',')?.join(","),
             Self::CertificateHosts => certificate_hosts(value)?.join(","),
+            Self::AddressLimits => address_limits(value).and(list(value, ','))?.join(","),
             Self::Principals => principals(value)?.join(";"),
             Self::Users => users::show(value)?,
             Self::Acls => rules(value)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
@@ -72,14 +77,16 @@ impl Syntax {
     pub(super) const fn expected(self) -> &'static str {
         match self {
             Self::File => "a path",
+            Self::Store => "a path, or PEM text",
             Self::NodeId => "a whole number from 0 to 2147483647, or ordinal",
             Self::Text(wanted) | Self::SecretText(wanted) | Self::PlainUrl(wanted) => wanted,
             Self::Token => "a long random text of printable ASCII without blanks",
             Self::Protocol => "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
             Self::Mechanisms => "any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER, with commas between them",
             Self::Jwks => "a path, or an http or https URL",
-            Self::Audience => "names with commas between them",
+            Self::Names => "names with commas between them",
             Self::CertificateHosts => "host names or IP addresses, such as kafka,10.0.0.7",
+            Self::AddressLimits => "IP addresses with their limits, such as 10.0.0.7:500,[::1]:50",
             Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
             Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
             Self::Acls => {
@@ -145,6 +152,14 @@ pub fn certificate_host(host: &str) -> Result<String, String> {
 
 pub(super) fn certificate_hosts(value: &Value) -> Result<Vec<String>, String> {
     list(value, ',')?.iter().map(|host| certificate_host(host)).collect()
+}
+
+pub(super) fn address_limits(value: &Value) -> Result<Vec<(IpAddr, usize)>, String> {
+    let limit = |item: &str| {
+        let (address, limit) = item.rsplit_once(':')?;
+        Some((address.trim().trim_matches(['[', ']']).parse().ok()?, limit.trim().parse().ok()?))
+    };
+    list(value, ',')?.iter().map(|item| limit(item).ok_or_else(|| format!("{item:?} is not ADDRESS:LIMIT"))).collect()
 }
 
 pub(super) fn principals(value: &Value) -> Result<Vec<String>, String> {

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use figment::value::Value;
 
-use super::accepts::Accepts;
+use super::accepts::{Accepts, count};
 use super::settings::SETTINGS;
 use super::syntax::Syntax;
 use super::{ListenerName, listeners};
@@ -133,6 +133,12 @@ macro_rules! choices {
             }
         }
 
+        impl serde::Serialize for $Choice {
+            fn serialize<S: serde::Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+                out.serialize_str(self.as_str())
+            }
+        }
+
         impl super::values::FromValue for $Choice {
             fn from_value(value: &figment::value::Value) -> Option<Self> {
                 [$(Self::$Variant),+].into_iter().find(|choice| value.as_str() == Some(choice.as_str()))
@@ -148,27 +154,35 @@ const fn named(key: &'static str, accepts: Accepts, description: &'static str) -
 }
 
 /// The settings of a listener that the user named, as `listeners.NAME.KEY`.
-static NAMED_LISTENER: [Setting; 3] = [
+static NAMED_LISTENER: [Setting; 4] = [
     named("bind", Accepts::Address, "bind address of this listener"),
     named("advertised", Accepts::Advertised, "advertised address of this listener"),
     named("protocol", Accepts::Parsed(Syntax::Protocol), "security protocol of this listener"),
+    named("max_connections", count("connections", 1, 1_000_000), "maximum number of connections on this listener"),
 ];
 
 /// The settings that a listener may override as `listeners.NAME.KEY`.
 const OVERRIDDEN: &[&str] = &[
     "tls.cert_file",
     "tls.key_file",
+    "tls.key_password",
+    "tls.key_password_file",
     "tls.client_ca_file",
+    "tls.client_ca_password",
+    "tls.client_ca_password_file",
     "tls.client_auth",
     "tls.principal_rules",
+    "tls.versions",
+    "tls.cipher_suites",
     "sasl.mechanisms",
+    "sasl.max_reauth_ms",
 ];
 
 pub(super) fn find(key: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.key == key).or_else(|| {
         let (name, field) = listeners::parts(key)?;
         ListenerName::read(name)?;
-        if OVERRIDDEN.contains(&field) {
+        if OVERRIDDEN.contains(&field) || field.starts_with("sasl.oauth.") {
             return find(field);
         }
         NAMED_LISTENER.iter().find(|setting| setting.key == field)

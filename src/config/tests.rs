@@ -1,4 +1,5 @@
 mod image;
+mod kafka;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -44,7 +45,8 @@ fn an_empty_configuration_gives_the_builtin_defaults() {
     assert_eq!(loaded.config.admin.bind.to_string(), "127.0.0.1:9644");
     let number = |shown: &EffectiveSetting| matches!(table::find(&shown.key).unwrap().accepts, Accepts::Number { .. });
     let is_chosen_at_startup = |key: &str| ["cluster.cache_bytes", "cluster.journal_bytes"].contains(&key);
-    for shown in loaded.values.iter().filter(|shown| number(shown) && !is_chosen_at_startup(&shown.key)) {
+    let inherits = |shown: &EffectiveSetting| shown.description.contains("default: groups.");
+    for shown in loaded.values.iter().filter(|it| number(it) && !is_chosen_at_startup(&it.key) && !inherits(it)) {
         assert!(shown.value.parse::<i64>().is_ok(), "{shown:?}");
     }
 }
@@ -393,6 +395,18 @@ const SUMMARIES: &[(&[&str], &[&str])] = &[
         &["listener 127.0.0.1:9092 (external) advertises [fd00::1]:9092"],
     ),
     (
+        &["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED={node_ip}:31000", "NODE_IP=fd00::7", "POD_IPS=fd00::1"],
+        &["listener 127.0.0.1:9092 (external) advertises [fd00::7]:31000"],
+    ),
+    (
+        &["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:9092", "POD_IPS=10.0.0.7,fd00::1"],
+        &["listener [::]:9092 (external) advertises localhost:9092"],
+    ),
+    (
+        &["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:9092", "POD_IPS=10.0.0.7"],
+        &["listener 0.0.0.0:9092 (external) advertises localhost:9092"],
+    ),
+    (
         &["KAFKA_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093"],
         &["listener 0.0.0.0:9092 (external) advertises localhost:9092"],
     ),
@@ -436,9 +450,9 @@ fn the_summary_has_bound_and_advertised_addresses() {
 
 #[test]
 fn meaningless_kafka_variables_are_named_once() {
-    let vars = ["KAFKA_NUM_IO_THREADS=8", "KAFKA_BROKER_RACK=a", "KAFKA_NUM_PARTITIONS=3", "CLUSTER_ID=x"];
+    let vars = ["KAFKA_NUM_IO_THREADS=8", "KAFKA_LOG_PREALLOCATE=true", "KAFKA_NUM_PARTITIONS=3", "CLUSTER_ID=x"];
     let loaded = env(&vars).unwrap();
-    let want = "these variables have no meaning here and are ignored: KAFKA_BROKER_RACK, KAFKA_NUM_IO_THREADS";
+    let want = "these variables have no meaning here and are ignored: KAFKA_LOG_PREALLOCATE, KAFKA_NUM_IO_THREADS";
     assert_eq!(loaded.notes, [want]);
     assert_eq!(loaded.config.topics.default_partitions, 3);
 }
@@ -587,6 +601,8 @@ fn reference() -> String {
             "create.topics" => code("KAFKA_CREATE_TOPICS"),
             property => code(property),
         });
+        let names =
+            names.chain(kafka_stores::STORES.iter().flat_map(|it| it.properties_of(setting.key)).map(|it| code(&it)));
         let cells = [
             code(setting.key),
             code(&shown.value),

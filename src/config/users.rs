@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use figment::value::Value;
 
-use super::Secret;
 use super::secret::{BYTE_ORDER_MARK, HIDDEN};
+use super::{Environment, Secret};
 use crate::engine::SortedSet;
 
 /// A user that can authenticate as soon as clients are served.
@@ -28,9 +28,14 @@ pub(super) fn show(value: &Value) -> Result<String, String> {
     Ok(read(value)?.iter().map(|(name, _)| format!("{name}:{HIDDEN}")).collect::<Vec<_>>().join(","))
 }
 
-/// The users of `users` and `users_file`. Relative paths begin at `dir`.
-pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec<DeclaredUser>, String> {
-    let mut written = read(value)?;
+/// The users of `users` and `users_file`.
+pub(super) fn load(
+    value: &Value,
+    file: Option<&Path>,
+    environment: &Environment,
+    notes: &mut Vec<String>,
+) -> Result<Vec<DeclaredUser>, String> {
+    let (mut written, dir) = (read(value)?, &environment.dir);
     if let Some(file) = file {
         written.extend(from_path(dir, file).map_err(|why| format!("users_file = {}: {why}", file.display()))?);
     }
@@ -41,10 +46,10 @@ pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec
         }
         let password = match password {
             Password::Given(password) => password,
-            Password::In(path) => {
-                Secret::from_file(&dir.join(path)).map_err(|why| format!("the password of {name:?}: {why}"))?
-            }
+            Password::In(path) => Secret::from_file(&dir.join(environment.expand(&path)))
+                .map_err(|why| format!("the password of {name:?}: {why}"))?,
         };
+        notes.extend(password.oddity().map(|why| format!("the password of the user {name:?} {why}")));
         Ok(DeclaredUser { name, password })
     };
     written.into_iter().map(user).collect()

@@ -5,9 +5,6 @@ pub mod sessions;
 
 use crate::engine::{Offset, Refusal};
 
-/// The size limit of a response, regardless of the request. It is Kafka's `fetch.max.bytes` (F-721).
-pub const FETCH_MAX_BYTES: usize = 57_671_680;
-
 /// A consumer's isolation level (T-510).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {

@@ -109,6 +109,8 @@ labels! {
         Protocol = "protocol",
         /// Its credential was refused.
         Credentials = "credentials",
+        /// Its token could not be checked without the issuer's keys.
+        TokenKeys = "token_keys",
         /// It did not authenticate in time.
         Timeout = "timeout",
         /// It had not authenticated, and a newer connection needed its slot.

@@ -144,9 +144,9 @@ impl ConnectionLog {
         }
     }
 
-    pub(super) fn full(&self, listener: &str, connections: usize) {
+    pub(super) fn full(&self, listener: &str, setting: &str, connections: usize) {
         if let Some(silenced) = self.should_log("full", Instant::now()) {
-            tracing::warn!(listener, silenced, "new connections wait: net.max_connections is {connections}");
+            tracing::warn!(listener, silenced, "new connections wait: {setting} is {connections}");
         }
     }
 
@@ -200,6 +200,8 @@ pub enum ConnectionDenial {
     /// The credential is refused (S-806).
     #[error("authentication with {} failed: {failure}", .mechanism.as_str())]
     Failed { mechanism: Mechanism, failure: AuthError },
+    #[error("{}", AuthError::NoKeys)]
+    NoKeys,
     /// The client re-authenticated with another principal or mechanism (S-816).
     #[error("the client tried to change {0} during re-authentication")]
     Changed(&'static str),
@@ -228,6 +230,7 @@ impl ConnectionDenial {
             Self::LongFrame(_) => ("frame_length", ConnectionRefusal::Protocol),
             Self::Mechanism(_) => ("sasl_mechanism", ConnectionRefusal::Protocol),
             Self::Failed { .. } | Self::Changed(_) => ("credentials", ConnectionRefusal::Credentials),
+            Self::NoKeys => ("token_keys", ConnectionRefusal::TokenKeys),
             Self::Expired => ("session_expired", ConnectionRefusal::Expired),
             Self::Timeout(_) => ("authentication_timeout", ConnectionRefusal::Timeout),
             Self::Displaced => ("displaced", ConnectionRefusal::Displaced),

@@ -1,6 +1,6 @@
 //! The limits and timeouts of listeners and connections.
 
-use crate::config::{Config, Net};
+use crate::config::{Config, ListenerName, Net};
 use crate::wire::frame::FrameLimits;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub struct NetLimits {
     pub stall: Duration,
     /// How long a client that has half-closed its socket still gets the responses to requests that have started (V-134).
     pub linger: Duration,
+    /// The listeners that have their own limit of connections.
+    pub of_listeners: Vec<(ListenerName, usize)>,
     /// How long requests in flight may take to finish at shutdown.
     pub drain: Duration,
 }
@@ -43,6 +45,11 @@ impl NetLimits {
         Self {
             frame,
             config: config.net.clone(),
+            of_listeners: config
+                .listeners
+                .iter()
+                .filter_map(|(name, it)| Some((name.clone(), it.max_connections?)))
+                .collect(),
             max_ahead: 16,
             decoded_bytes: config.memory.decoding_bytes,
             frame_timeout: Duration::from_secs(30),

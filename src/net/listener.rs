@@ -23,6 +23,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+/// The permits of the listener, if it has a limit, and of the broker.
+pub(super) type ConnectionPermit = [Option<OwnedSemaphorePermit>; 2];
+
 /// The state that all listeners share.
 pub struct Network {
     pub(super) service: Arc<dyn Service>,
@@ -32,6 +35,7 @@ pub struct Network {
     pub(super) log: ConnectionLog,
     connections: AtomicU64,
     connection_permits: Arc<Semaphore>,
+    listener_permits: Vec<(ListenerName, usize, Arc<Semaphore>)>,
     addresses: Arc<AddressCounts>,
     login_slots: Arc<LoginSlots>,
 }
@@ -43,6 +47,11 @@ impl Network {
             observer,
             budget: RequestBudget::new(&limits),
             connection_permits: Arc::new(Semaphore::new(limits.config.max_connections.min(Semaphore::MAX_PERMITS))),
+            listener_permits: limits
+                .of_listeners
+                .iter()
+                .map(|(name, most)| (name.clone(), *most, Semaphore::new(*most).into()))
+                .collect(),
             addresses: Arc::default(),
             login_slots: LoginSlots::new(limits.max_unauthenticated()),
             limits,
@@ -72,11 +81,19 @@ impl Network {
     }
 
     /// Waits for one of the `net.max_connections` permits. The semaphore is never closed.
-    pub(super) async fn connection_permit(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
-        if self.connection_permits.available_permits() == 0 {
-            self.log.full(listener.as_str(), self.limits.config.max_connections);
-        }
-        Arc::clone(&self.connection_permits).acquire_owned().await.ok()
+    pub(super) async fn connection_permit(&self, listener: &ListenerName) -> ConnectionPermit {
+        let acquire = async |permits: &Arc<Semaphore>, setting, most| {
+            if permits.available_permits() == 0 {
+                self.log.full(listener.as_str(), setting, most);
+            }
+            Arc::clone(permits).acquire_owned().await.ok()
+        };
+        // A connection that waits for its listener must not hold a permit that the others need.
+        let own = match self.listener_permits.iter().find(|(name, ..)| name == listener) {
+            Some((_, most, permits)) => acquire(permits, "the listener's max_connections", *most).await,
+            None => None,
+        };
+        [own, acquire(&self.connection_permits, "net.max_connections", self.limits.config.max_connections).await]
     }
 
     fn closed(&self, peer: &Peer, reason: &CloseReason) {
@@ -174,7 +191,7 @@ struct AcceptedConnection {
 enum ConnectionSlot {
     /// A `net.max_connections` permit, on a listener without TLS or SASL.
     Admitted {
-        permit: Option<OwnedSemaphorePermit>,
+        permit: ConnectionPermit,
         has_waited: bool,
     },
     Login(LoginSlot),
@@ -190,7 +207,9 @@ async fn accept(
     loop {
         let (stream, address) = listener.accept().await?;
         let stream = net.register(stream)?;
-        let (peer, limit) = (net.peer(&stream, address, name), net.limits.config.max_connections_per_ip);
+        let (peer, settings) = (net.peer(&stream, address, name), &net.limits.config);
+        let exception = settings.max_connections_by_ip.iter().find(|(ip, _)| *ip == address.ip().to_canonical());
+        let limit = exception.map_or(settings.max_connections_per_ip, |(_, limit)| *limit);
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);
             net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::close::ConnectionDenial;
 use super::listener::Network;
 use crate::api::service::Incoming;
-use crate::auth::{Authenticator, Exchange, Identity, Step};
+use crate::auth::{AuthError, Authenticator, Exchange, Identity, Step};
 use crate::config::{Mechanism, Protocol};
 use crate::engine::Refusal;
 use crate::engine::access::Principal;
@@ -103,7 +103,7 @@ impl<'a> SaslSession<'a> {
         let response = if api == Api::SaslHandshake {
             self.handshake(version, body)
         } else {
-            self.authenticate(version, body).await
+            self.authenticate(version, body).await.transpose()?
         };
         response.ok_or(ConnectionDenial::OutOfOrder(api))
     }
@@ -133,13 +133,15 @@ impl<'a> SaslSession<'a> {
         Some((sasl::handshake(None, offered)?, None))
     }
 
-    async fn authenticate(&mut self, version: i16, body: Bytes) -> Option<SaslResponse> {
+    /// After an `Err`, the connection closes without a response.
+    async fn authenticate(&mut self, version: i16, body: Bytes) -> Option<Result<SaslResponse, ConnectionDenial>> {
         if matches!(self.state, State::Authenticated) {
             let why = "This connection is authenticated already.".to_owned();
-            return Some((sasl::refused(version, Refusal::IllegalSaslState, why)?, None));
+            return Some(Ok((sasl::refused(version, Refusal::IllegalSaslState, why)?, None)));
         }
         let denial = match self.exchange(&sasl::message(version, body)?).await {
-            Ok((message, lifetime_ms)) => return Some((sasl::accepted(version, message, lifetime_ms)?, None)),
+            Ok((message, lifetime_ms)) => return Some(Ok((sasl::accepted(version, message, lifetime_ms)?, None))),
+            Err(ConnectionDenial::NoKeys) => return Some(Err(ConnectionDenial::NoKeys)),
             Err(denial) => denial,
         };
         let why = if let ConnectionDenial::Failed { mechanism, failure } = &denial {
@@ -147,7 +149,7 @@ impl<'a> SaslSession<'a> {
         } else {
             format!("Authentication failed: {denial}")
         };
-        Some((sasl::refused(version, Refusal::SaslAuthenticationFailed, why)?, Some(denial)))
+        Some(Ok((sasl::refused(version, Refusal::SaslAuthenticationFailed, why)?, Some(denial))))
     }
 
     /// Processes a client message. Returns the server's message, and the session's lifetime in milliseconds or 0.
@@ -174,6 +176,7 @@ impl<'a> SaslSession<'a> {
                 self.state = State::Failing(ConnectionDenial::Failed { mechanism, failure });
                 Ok((notice, 0))
             }
+            Err(AuthError::NoKeys) => return Err(ConnectionDenial::NoKeys),
             Err(failure) => Err(ConnectionDenial::Failed { mechanism, failure }),
         };
         self.count(mechanism, AuthenticationResult::Failed);

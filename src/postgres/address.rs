@@ -145,10 +145,9 @@ impl Address {
 
     /// Reads the CAs for each connection, so that a renewed file takes effect without a restart.
     pub(super) fn tls_config(&self) -> Result<Arc<rustls::ClientConfig>, String> {
-        let trust = self.ca_file.as_deref().map_or(Trust::System, Trust::CaFile);
-        client_config(trust, None).map_err(|why| match trust {
-            Trust::System => format!("{why} in cluster.database_ca_file"),
-            Trust::CaFile(_) | Trust::Pinned(_) => format!("cluster.database_ca_file: {why}"),
+        client_config(&Trust::file(self.ca_file.as_deref()), None).map_err(|why| match self.ca_file {
+            None => format!("{why} in cluster.database_ca_file"),
+            Some(_) => format!("cluster.database_ca_file: {why}"),
         })
     }
 }

@@ -160,7 +160,7 @@ fn of_tls(error: &rustls::Error) -> &'static str {
         | CertificateError::NotValidYet
         | CertificateError::NotValidYetContext { .. } => "has a certificate that has expired or is not valid yet",
         _ => {
-            "has a certificate that cannot be verified: it needs a server certificate of X.509 version 3 from a CA in \
+            "has a certificate that cannot be verified: it needs a server certificate from a CA in \
              cluster.database_ca_file, or sslmode=disable in cluster.database"
         }
     }

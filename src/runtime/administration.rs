@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Topic};
+use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Replication, Topic};
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
@@ -34,6 +34,11 @@ impl Broker {
                 .into_iter()
                 .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))
                 .collect());
+        }
+        if self.defaults().replication == Replication::Refuse
+            && let Some(spec) = specs.iter().find(|spec| spec.replication_factor > 1)
+        {
+            self.router().partitions.warnings().replicas_refused(&spec.name, self.clock().now());
         }
         let with_ids = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
         expect_reply!(Reply::Created, self.request(Command::CreateTopics(with_ids)).await?)

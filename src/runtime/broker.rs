@@ -8,7 +8,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
 use crate::clock::Clock;
-use crate::config::Memory;
+use crate::config::Config;
 use crate::engine::access::Policy;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
 use crate::engine::client_metrics::Reports;
@@ -85,7 +85,8 @@ pub struct Identity {
 }
 
 impl Broker {
-    pub fn new(router: Arc<Router>, clock: Clock, identity: Identity, defaults: Defaults, memory: &Memory) -> Self {
+    pub fn new(router: Arc<Router>, clock: Clock, identity: Identity, defaults: Defaults, config: &Config) -> Self {
+        let memory = &config.memory;
         Self {
             router,
             clock,
@@ -93,7 +94,7 @@ impl Broker {
             defaults,
             reads: Reads::of(memory.answer_bytes),
             responses: ResponseMemory::of(memory.answer_bytes),
-            fetches: FetchSessions::of(memory.session_bytes),
+            fetches: FetchSessions::of(memory.session_bytes, config.net.max_fetch_sessions),
             denials: Denials::default(),
             throttling: Throttling::default(),
             client_reports: Mutex::default(),

@@ -14,8 +14,8 @@ pub struct FetchSessions(Mutex<FetchSessionCache>);
 
 impl FetchSessions {
     /// `bytes` limits the memory of all sessions together.
-    pub fn of(bytes: usize) -> Self {
-        Self(Mutex::new(FetchSessionCache::new(SessionLimits { bytes, ..SessionLimits::default() })))
+    pub fn of(bytes: usize, slots: usize) -> Self {
+        Self(Mutex::new(FetchSessionCache::new(SessionLimits { bytes, slots, ..SessionLimits::default() })))
     }
 }
 

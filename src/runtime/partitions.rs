@@ -29,6 +29,7 @@ use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::rounds::Urgency;
 use crate::runtime::router::Router;
+use crate::runtime::warnings::WarningLog;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
@@ -317,6 +318,10 @@ impl Partitions {
 
     pub fn commits(&self) -> &GroupCommit {
         &self.settings.commits
+    }
+
+    pub fn warnings(&self) -> &WarningLog {
+        self.settings.events.warnings()
     }
 
     pub fn this_boot(&self) -> &ThisBoot {

@@ -11,6 +11,13 @@ pub struct Readiness {
     pub reasons: Vec<String>,
 }
 
+impl Readiness {
+    pub fn with_warning(mut self, warning: Option<String>) -> Self {
+        self.reasons.extend(warning);
+        self
+    }
+}
+
 impl Broker {
     pub fn readiness(&self) -> Readiness {
         let router = self.router();

@@ -75,6 +75,14 @@ impl WarningLog {
         }
     }
 
+    pub fn replicas_refused(&self, topic: &str, now: Now) {
+        let what = "a topic was refused, because a single node cannot have several replicas; set \
+                    topics.accept_replication_factor = true to create it with one";
+        if let Some(silenced) = self.admits(what, now) {
+            tracing::warn!(topic = ?topic.chars().take(255).collect::<String>(), silenced, "{what}");
+        }
+    }
+
     /// If the warning may be logged now, returns how many were suppressed since the last one.
     pub(super) fn admits(&self, what: &'static str, now: Now) -> Option<u64> {
         let mut logged = self.0.lock();

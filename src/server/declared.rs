@@ -4,7 +4,9 @@ use super::settings::defaults;
 use super::{StartError, declared_access};
 use crate::config::{Config, DeclaredTopic};
 use crate::engine::Refusal;
-use crate::engine::catalog::{Case, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name};
+use crate::engine::catalog::{
+    Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
+};
 use crate::runtime::broker::Broker;
 use crate::runtime::declared::{invalid_topic, topic_spec};
 
@@ -17,6 +19,14 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
         check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
         TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
     })
+}
+
+/// Also finds the mistakes that would stop the first startup, such as two names that collide.
+pub(super) fn check_as_new(config: &Config) -> Result<(), StartError> {
+    check(config)?;
+    let specs: Vec<CreateTopic> = config.create_topics.iter().map(topic_spec).collect();
+    let planned = Catalog::default().plan_create(&specs, |_| Ok(()), &defaults(config, Case::Distinguished));
+    planned.into_iter().try_for_each(|(name, plan)| plan.map(drop).map_err(|why| invalid(&name, &why.message)))
 }
 
 /// Applies the declared topics, users and ACLs.

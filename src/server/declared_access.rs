@@ -20,6 +20,34 @@ pub(super) fn certificates(config: &Config) -> Result<(), StartError> {
     Ok(())
 }
 
+/// Finds the declarations that cannot be stored, whatever is stored already.
+pub(super) fn check(config: &Config) -> Result<(), StartError> {
+    for user in &config.users {
+        let change = CredentialChange { user: user.name.clone(), mechanism: ScramMechanism::Sha256, credential: None };
+        change.check().map_err(|(_, why)| unusable_user(&user.name, &why))?;
+    }
+    config.acls.iter().try_for_each(|acl| acl.0.check().map_err(|(_, why)| unusable_acl(acl, &why)))?;
+    let acls: SortedSet<String> = config.acls.iter().map(ToString::to_string).collect();
+    let counts = [
+        (config.users.len(), config.sasl.max_users, "sasl.max_users"),
+        (acls.len(), config.acl.max_acls, "acl.max_acls"),
+    ];
+    match counts.into_iter().find(|(declared, most, _)| declared > most) {
+        Some((declared, most, key)) => {
+            Err(StartError(format!("{declared} are declared, but {key} is {most}: raise it")))
+        }
+        None => Ok(()),
+    }
+}
+
+fn unusable_user(user: &str, why: &str) -> StartError {
+    StartError(format!("the user {user:?} cannot be set as declared: {why}"))
+}
+
+fn unusable_acl(acl: &DeclaredAcl, why: &str) -> StartError {
+    StartError(format!("acls declares `{acl}`, which cannot be stored: {why}"))
+}
+
 /// Stores the differences from the declaration. An unchanged declaration writes nothing.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     undeclared(broker, config).await?;
@@ -45,7 +73,7 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
             .await
             .map_err(unstored)?;
         for (acl, result) in missing.iter().zip(created) {
-            result.map_err(|(_, why)| StartError(format!("acls declares `{acl}`, which cannot be stored: {why}")))?;
+            result.map_err(|(_, why)| unusable_acl(acl, &why))?;
         }
     }
     if !config.acl.enabled && broker.access().acls().next().is_some() {
@@ -97,7 +125,7 @@ async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> 
 async fn alter(broker: &Broker, changes: Vec<CredentialChange>) -> Result<(), StartError> {
     if !changes.is_empty() {
         for (user, result) in broker.alter_credentials(&Principal::operator(), changes).await.map_err(unstored)? {
-            result.map_err(|(_, why)| StartError(format!("the user {user:?} cannot be set as declared: {why}")))?;
+            result.map_err(|(_, why)| unusable_user(&user, &why))?;
         }
     }
     Ok(())

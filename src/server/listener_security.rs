@@ -5,32 +5,46 @@ use std::time::Duration;
 
 use super::StartError;
 use crate::auth::tls::Acceptor;
-use crate::auth::{Authenticator, Tokens};
+use crate::auth::{Authenticator, KeyStatus, Tokens};
 use crate::clock::Clock;
-use crate::config::{Config, Listener};
+use crate::config::{Config, Listener, Mechanism, OAuth};
 use crate::engine::access::Access;
 use crate::metrics::Metrics;
 use crate::net::{Sasl, Security};
 
 /// Certificates and token keys that have been read.
-pub(super) struct Keys {
-    listeners: Vec<(Listener, Option<Arc<Acceptor>>)>,
-    tokens: Option<Tokens>,
+pub(super) struct Keys(Vec<OfListener>);
+
+struct OfListener {
+    listener: Listener,
+    tls: Option<Arc<Acceptor>>,
+    tokens: Option<Arc<Tokens>>,
+}
+
+pub(super) fn unusable_jwks(why: String) -> StartError {
+    StartError(format!("sasl.oauth.jwks cannot be used: {why}"))
 }
 
 impl Keys {
     pub(super) async fn open(config: &Config, clock: Clock) -> Result<Self, StartError> {
-        let mut listeners = Vec::new();
+        let open = async |settings: Option<&OAuth>| match settings {
+            Some(settings) => {
+                Tokens::open(settings, clock.clone()).await.map(|it| Some(Arc::new(it))).map_err(unusable_jwks)
+            }
+            None => Ok(None),
+        };
+        let (mut listeners, general) = (Vec::new(), open(config.sasl.oauth.as_ref()).await?);
         for (name, listener) in config.listeners.iter() {
             let tls = listener.tls.clone().map(|files| Acceptor::open(name.as_str(), files));
-            listeners.push((listener.clone(), tls.transpose().map_err(StartError)?));
+            let (tls, own) = (tls.transpose().map_err(StartError)?, open(listener.oauth.as_ref()).await?);
+            let tokens = own.or(general.clone()).filter(|_| listener.mechanisms.contains(&Mechanism::OAuthBearer));
+            listeners.push(OfListener { listener: listener.clone(), tls, tokens });
         }
-        let unusable = |why| StartError(format!("sasl.oauth.jwks cannot be used: {why}"));
-        let tokens = match &config.sasl.oauth {
-            Some(settings) => Some(Tokens::open(settings, clock).await.map_err(unusable)?),
-            None => None,
-        };
-        Ok(Self { listeners, tokens })
+        Ok(Self(listeners))
+    }
+
+    pub(super) fn status(&self) -> KeyStatus {
+        KeyStatus::of(self.0.iter().filter_map(|it| it.tokens.as_deref()))
     }
 
     /// Returns the security settings of each listener, in the order of `config.listeners`.
@@ -40,18 +54,19 @@ impl Keys {
         metrics: &Metrics,
         access: impl Fn() -> Arc<Access> + Send + Sync + 'static,
     ) -> Vec<Security> {
-        let authenticator = Arc::new(Authenticator { access: Box::new(access), tokens: self.tokens });
+        let access: Arc<dyn Fn() -> Arc<Access> + Send + Sync> = Arc::new(access);
         let ms = |ms: i64| Duration::from_millis(ms.unsigned_abs());
-        let security = |(listener, tls): (Listener, Option<Arc<Acceptor>>)| {
+        let security = |OfListener { listener, tls, tokens }| {
+            let max_reauth_ms = listener.max_reauth_ms.unwrap_or(config.sasl.max_reauth_ms);
             let sasl = listener.protocol().has_sasl().then(|| Sasl {
                 protocol: listener.protocol(),
                 mechanisms: listener.mechanisms,
-                authenticator: Arc::clone(&authenticator),
-                max_lifetime: (config.sasl.max_reauth_ms > 0).then(|| ms(config.sasl.max_reauth_ms)),
+                authenticator: Arc::new(Authenticator { access: Arc::clone(&access), tokens }),
+                max_lifetime: (max_reauth_ms > 0).then(|| ms(max_reauth_ms)),
                 failure_delay: ms(config.sasl.failure_delay_ms),
             });
             Security { tls: tls.inspect(|acceptor| acceptor.report_to(metrics)), sasl }
         };
-        self.listeners.into_iter().map(security).collect()
+        self.0.into_iter().map(security).collect()
     }
 }

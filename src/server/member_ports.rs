@@ -104,7 +104,7 @@ impl ClusterPorts {
         };
         let network = Network::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
         let (why, member, rules) =
-            (Arc::clone(&membership.status), Some(Arc::clone(&membership)), Arc::clone(&membership));
+            (Arc::clone(&membership.status), Some((Arc::clone(&membership), keys.status())), Arc::clone(&membership));
         let gate = Gate::with_users(config, http_tls.admin.clone(), move || Some(Arc::clone(&rules.rules()?.access)));
         let port = admin::Port { state: State::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
         let http = MemberPorts::new(Arc::clone(config), Arc::clone(&dialer), port);

@@ -1,6 +1,7 @@
 //! Builds a broker from its configuration and runs it. Begin reading at `startup`, then `shutdown`. `serve` runs both
 //! for the process, and `restart` replaces the process after a storage failure.
 
+mod check;
 mod cluster;
 mod declared;
 mod declared_access;
@@ -45,6 +46,7 @@ use crate::store::disk::Disk;
 use crate::store::meta::CoordinatorStore;
 use crate::telemetry::Traces;
 
+pub use check::check;
 pub use cluster::{BackEnds, open_bucket, open_database};
 pub use program::{restore_name, same_program};
 pub use restart::register_signals;

@@ -25,7 +25,11 @@ pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {
         partitions: config.topics.default_partitions,
         node_id: config.cluster.node_id,
-        replication: if config.cluster.is_enabled { Replication::Cluster } else { Replication::Refuse },
+        replication: match (config.cluster.is_enabled, config.topics.accept_replication_factor) {
+            (true, _) => Replication::Cluster,
+            (false, true) => Replication::Clamp,
+            (false, false) => Replication::Refuse,
+        },
         case,
         levels: config.broker_levels(),
     }
@@ -116,12 +120,8 @@ impl PartitionSources {
 
     fn partition_config(&self, topic: &Topic, part: PartitionId) -> PartitionConfig {
         let settings = topic.settings.in_effect(&self.defaults.levels);
-        let log = SegmentSettings {
-            segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(1 << 30),
-            segment_index_bytes: u32::try_from(settings.segment_index_bytes).unwrap_or(10 << 20),
-            index_interval_bytes: u32::try_from(settings.index_interval_bytes).unwrap_or(4096),
-            segment_ms: jittered_segment_ms(settings.segment_ms, settings.segment_jitter_ms, part),
-        };
+        let log =
+            SegmentSettings::of(&settings, jittered_segment_ms(settings.segment_ms, settings.segment_jitter_ms, part));
         let timestamp_type = settings.timestamp_type;
         PartitionConfig { log, timestamp_type, retention: Retention::of(&settings) }
     }

@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tracing::Span;
 
-use super::cluster::{self, BackEnds};
+use super::cluster::BackEnds;
 use super::following::{Member, NoLead};
 use super::http_ports::HttpTls;
 use super::leader::Leader;
@@ -39,7 +39,7 @@ use super::settings::{PartitionSources, coordinator_limits, defaults, partition_
 use super::shutdown::stop_owners;
 use super::sockets::{self, BoundSockets, Ports};
 use super::threads::on_thread;
-use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, restart};
+use super::{Dependencies, Running, StartError, Threads, Wrap, check, declared, declared_access, restart};
 use crate::api::{self, Ctx, Handlers};
 use crate::clock::Clock;
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
@@ -77,7 +77,6 @@ use crate::store::names::UNUSED;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
 use crate::store::this_boot;
-use crate::store::unfinished::{refuse_unfinished_repair, refuse_unfinished_restore};
 use crate::telemetry::{self, Traces};
 use crate::wire::Api;
 
@@ -121,10 +120,7 @@ pub(super) async fn open(
     let history = sockets.clients.has_console().then(|| console::history(&config, &clock));
 
     // 2. Lock the data directory and read the keys.
-    kafka_volume::refuse(&config.data_dir)?;
-    refuse_unfinished_restore(&config.data_dir).map_err(StartError)?;
-    refuse_unfinished_repair(&config.data_dir).map_err(StartError)?;
-    cluster::refuse_other_mode(&config)?;
+    check::data_dir(&config)?;
     let lock = lock(&config.data_dir)?;
     if config.marker_sync == MarkerSync::Redo {
         tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");
@@ -132,6 +128,7 @@ pub(super) async fn open(
     declared_access::certificates(&config)?;
     let http_tls = HttpTls::open(&config)?;
     let keys = Keys::open(&config, clock.clone()).await?;
+    let token_keys = keys.status();
 
     // 3 to 7. Open meta.db or take the lead, recover, and start the threads.
     let shared = Shared { metrics: new_metrics(&config)?, connected: Arc::default(), rounds: Arc::default() };
@@ -173,7 +170,8 @@ pub(super) async fn open(
 
     // 9. Listen.
     progress.is_listening.store(true, Ordering::SeqCst);
-    let ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), history);
+    let mut ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), history);
+    ops.token_keys = token_keys;
     let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, (shared, traces))?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
     broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
@@ -401,7 +399,9 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
         span.in_scope(|| replay_journal(config, &disk, &space, rows)).inspect_err(failed)?;
 
     // 5. Load the coordinator's state.
-    let mut state = CoordinatorState::load(rows, &settings.groups, clock.now()).with_limits(coordinator_limits(config));
+    let mut state = CoordinatorState::load(rows, &settings.groups, clock.now())
+        .with_limits(coordinator_limits(config))
+        .with_policy(config.groups.policy());
 
     // 6. Recover the partitions.
     let storage = CommitStorage {
@@ -509,7 +509,7 @@ fn start_owners(
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
     let identity = Identity { cluster_id, node_id: config.cluster.node_id, incarnation };
-    let broker = Broker::new(router, clock, identity, defaults, &config.memory);
+    let broker = Broker::new(router, clock, identity, defaults, config);
     Ok((threads, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
 }
 

@@ -27,6 +27,8 @@ pub const SCRUB_FILE: &str = "scrub-checkpoint";
 pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 /// Exists during `oncelog restore`, and remains if that is interrupted.
 pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
+/// Exists until `oncelog import` has made its last pass, and names the source.
+pub const IMPORT_UNFINISHED: &str = "import.unfinished";
 /// The folder with all that a broker in cluster mode keeps. Every startup empties it.
 pub const CACHE: &str = "cache";
 /// What a directory may hold although no broker has served from it.
@@ -81,6 +83,7 @@ const IN_ROOT: &[(Name, InBackup)] = &[
     (Name::Exact(PROBE), InBackup::Absent),
     (Name::Exact(SCRUB_FILE), InBackup::Absent),
     (Name::Exact(REPAIR_UNFINISHED), InBackup::Absent),
+    (Name::Exact(IMPORT_UNFINISHED), InBackup::Absent),
 ];
 
 /// The files of a partition's directory.

@@ -101,6 +101,7 @@ fn check_row(table: &str, body: &[u8]) {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 9,
+        tuning: oncelog::engine::group::GroupTuning::DEFAULT,
     };
     std::hint::black_box(CoordinatorState::load(loaded, &groups, NOW));
 }

@@ -82,7 +82,8 @@ fn part(tag: u8, content: &[u8]) -> Vec<u8> {
 /// Encodes a certificate that ends after its subject.
 fn with_subject(parts: &[u8]) -> Vec<u8> {
     let validity = value(SEQUENCE, &value(0x17, b"491231235959Z").repeat(2));
-    let fields = [value(0x02, &[1]), value(SEQUENCE, &[]).repeat(2), validity, value(SEQUENCE, parts)];
+    let empty = value(SEQUENCE, &[]);
+    let fields = [value(0x02, &[1]), empty.repeat(2), validity, value(SEQUENCE, parts), empty];
     value(SEQUENCE, &value(SEQUENCE, &fields.concat()))
 }
 

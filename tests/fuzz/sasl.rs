@@ -100,8 +100,12 @@ fn check_claims(header: &str, claims: &str) {
 }
 
 fn user(keys: &KeySet, token: &str) -> Option<String> {
-    let expected =
-        ExpectedClaims { issuer: Some("us".into()), audiences: vec!["kafka".into()], subject_claim: "sub".into() };
+    let expected = ExpectedClaims {
+        issuer: Some("us".into()),
+        audiences: vec!["kafka".into()],
+        subject_claim: "sub".into(),
+        skew_ms: 30_000,
+    };
     let claims = keys.verify(token, &expected, 1_000_000).ok()?;
     assert!(claims.lifetime_ms > 0);
     Some(claims.subject)

@@ -289,3 +289,19 @@ fn a_reader_that_has_gone_is_no_error() {
         assert_eq!((said.status.code(), String::from_utf8(said.stderr).unwrap().as_str()), (Some(0), ""), "{line:?}");
     }
 }
+
+#[test]
+fn more_replicas_are_refused_unless_a_setting_accepts_them() {
+    use kafka_protocol::messages::CreateTopicsRequest;
+    use kafka_protocol::messages::create_topics_request::CreatableTopic;
+
+    let topic = CreatableTopic::default().with_name(crate::raw::text("t").into()).with_num_partitions(1);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic.with_replication_factor(3)]);
+    for (accepts, code) in [(false, 38), (true, 0)] {
+        let server = crate::process::serve(&[&format!("topics.accept_replication_factor={accepts}")]);
+        let answer = server.connect().call(7, &request.clone().with_timeout_ms(30_000)).topics.remove(0);
+        assert_eq!(answer.error_code, code);
+        assert_eq!(answer.error_message.unwrap_or_default().contains("topics.accept_replication_factor"), !accepts);
+        assert!(accepts || server.log().contains("topics.accept_replication_factor"));
+    }
+}

@@ -227,17 +227,43 @@ fn said_of_itself(client: &mut Client) -> BTreeMap<String, (Option<String>, i8)>
 /// The Kafka name of each setting that has one, with a non-default value.
 const SET_OTHERWISE: &[(&str, &str)] = &[
     ("auto.create.topics.enable", "false"),
+    ("broker.rack", "a"),
     ("compression.gzip.level", "9"),
     ("compression.type", "zstd"),
     ("compression.zstd.level", "-5"),
     ("connections.max.idle.ms", "60000"),
     ("delete.topic.enable", "false"),
+    ("fetch.max.bytes", "5000000"),
+    ("group.consumer.assignors", "range"),
     ("group.consumer.heartbeat.interval.ms", "2000"),
+    ("group.consumer.max.heartbeat.interval.ms", "9000"),
+    ("group.consumer.max.session.timeout.ms", "90000"),
+    ("group.consumer.max.size", "7"),
+    ("group.consumer.migration.policy", "upgrade"),
+    ("group.consumer.min.heartbeat.interval.ms", "200"),
+    ("group.consumer.min.session.timeout.ms", "2000"),
     ("group.consumer.session.timeout.ms", "20000"),
     ("group.initial.rebalance.delay.ms", "7"),
     ("group.max.session.timeout.ms", "300000"),
     ("group.max.size", "5"),
     ("group.min.session.timeout.ms", "1000"),
+    ("group.share.delivery.count.limit", "4"),
+    ("group.share.heartbeat.interval.ms", "3000"),
+    ("group.share.max.delivery.count.limit", "9"),
+    ("group.share.max.heartbeat.interval.ms", "9000"),
+    ("group.share.max.partition.max.record.locks", "9000"),
+    ("group.share.max.record.lock.duration.ms", "90000"),
+    ("group.share.max.session.timeout.ms", "90000"),
+    ("group.share.max.share.sessions", "9"),
+    ("group.share.max.size", "8"),
+    ("group.share.min.delivery.count.limit", "3"),
+    ("group.share.min.heartbeat.interval.ms", "200"),
+    ("group.share.min.partition.max.record.locks", "200"),
+    ("group.share.min.record.lock.duration.ms", "2000"),
+    ("group.share.min.session.timeout.ms", "2000"),
+    ("group.share.partition.max.record.locks", "500"),
+    ("group.share.record.lock.duration.ms", "20000"),
+    ("group.share.session.timeout.ms", "30000"),
     ("log.cleaner.backoff.ms", "7000"),
     ("log.cleaner.delete.retention.ms", "5000"),
     ("log.cleaner.max.compaction.lag.ms", "9000"),
@@ -256,6 +282,8 @@ const SET_OTHERWISE: &[(&str, &str)] = &[
     ("log.roll.ms", "3600000"),
     ("log.segment.bytes", "2000000"),
     ("max.connections", "50"),
+    ("max.incremental.fetch.session.cache.slots", "9"),
+    ("max.request.partition.size.limit", "9"),
     ("message.max.bytes", "2000000"),
     ("num.partitions", "3"),
     ("offset.metadata.max.bytes", "10"),
@@ -264,6 +292,7 @@ const SET_OTHERWISE: &[(&str, &str)] = &[
     ("producer.id.expiration.ms", "1000000"),
     ("queued.max.request.bytes", "300000000"),
     ("socket.request.max.bytes", "50000000"),
+    ("telemetry.max.bytes", "9000"),
     ("transaction.max.timeout.ms", "60000"),
     ("transactional.id.expiration.ms", "1000000"),
 ];
@@ -274,7 +303,7 @@ fn a_broker_tells_the_truth_about_itself() {
     let builtin = Config::builtin().properties();
     let broker = TestBroker::start();
     let said = said_of_itself(&mut broker.connect());
-    for property in builtin.iter().filter(|property| property.name != "log.dirs") {
+    for property in builtin.iter().filter(|property| property.name != "log.dirs" && !property.value.is_empty()) {
         let (value, source) = &said[property.name];
         // As in Kafka, a default that is defined in hours has no value in milliseconds.
         let value = value.clone().unwrap_or_else(|| {

@@ -164,3 +164,19 @@ fn a_pattern_matches_only_what_the_member_may_describe() {
         "S-919"
     );
 }
+
+#[test]
+fn the_brokers_settings_limit_assignors_members_and_migration() {
+    let broker = TestBroker::with(|config| {
+        (config.groups.consumer_assignors, config.groups.consumer_max_size) = (vec!["range".to_owned()], Some(1));
+        config.groups.consumer_migration_policy = oncelog::config::MigrationPolicy::Disabled;
+    });
+    let mut client = broker.connect();
+    client.create_topic("t", 1);
+    let with = |member, assignor| joining(member, &["t"]).with_server_assignor(Some(text(assignor)));
+    assert_eq!(client.beats(&with("a", "uniform")).0, 112, "UNSUPPORTED_ASSIGNOR");
+    assert_eq!(client.beats(&with("a", "range")).0, 0);
+    assert_eq!(client.beats(&with("b", "range")).0, 81, "GROUP_MAX_SIZE_REACHED");
+    client.join("classic", "consumer", &crate::raw::groups::reads("t"));
+    assert_eq!(client.beats(&with("a", "range").with_group_id(text("classic").into())).0, 69, "GROUP_ID_NOT_FOUND");
+}

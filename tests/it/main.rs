@@ -29,6 +29,7 @@ mod full_disk;
 mod given_up;
 mod groups;
 mod hostile;
+mod import;
 mod journal;
 mod large_fetches;
 mod late_end_txn;

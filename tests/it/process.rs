@@ -19,7 +19,7 @@ pub(crate) use oncelog_test_support::{child, librdkafka};
 
 use child::Server;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_oncelog");
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_oncelog");
 
 /// The broker command without arguments.
 pub(crate) fn oncelog(dir: &Path) -> Command {

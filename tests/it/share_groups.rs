@@ -376,3 +376,20 @@ fn a_member_that_may_only_describe_the_topic_gets_and_acknowledges_nothing() {
     assert_eq!(alice.ack(&[(0..=0, ACCEPT)]), TOPIC_DENIED, "S-932");
     assert_eq!(Worker::join(admin, "b").fetch(9), [(0..=0, 1)]);
 }
+
+#[test]
+fn the_brokers_defaults_and_bounds_apply_to_a_group_without_configs() {
+    let variables = [("KAFKA_GROUP_SHARE_DELIVERY_COUNT_LIMIT", "2"), ("KAFKA_GROUP_SHARE_MAX_SIZE", "1")];
+    let server = serve_among(&["groups.share_max_delivery_count_limit=9"], &variables);
+    let mut client = prepare(server.connect(), &[]);
+    client.produce("t", 0, None, &Batch::plain(1));
+    let mut worker = Worker::join(server.connect(), "a");
+    for delivery in [1, 2] {
+        assert_eq!((worker.fetch(1), worker.ack(&[(0..=0, RELEASE)])), (vec![(0..=0, delivery)], 0));
+    }
+    assert_eq!(worker.fetch(1), []);
+    let second = heartbeat("b").with_subscribed_topic_names(Some(vec![text("t").into()]));
+    assert_eq!(client.call(1, &second).error_code, 81, "GROUP_MAX_SIZE_REACHED");
+    let mut limit = |value| client.alter_keys((GROUP_RESOURCE, "g"), &[("share.delivery.count.limit", 0, Some(value))]);
+    assert_eq!([limit("9"), limit("10")], [0, 40]);
+}

@@ -4,13 +4,13 @@ use kafka_protocol::messages::{BrokerId, FetchRequest};
 
 use super::{FetchLimits, isolation};
 use crate::engine::Refusal;
-use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
+use crate::engine::fetch::Isolation;
 
 #[test]
 fn request_limits_are_clamped() {
     for (rule, requested, expected) in [
         ("as asked", (1 << 20, 1000, 500), (1 << 20, 1000, 500)),
-        ("F-721", (i32::MAX, 1, 500), (FETCH_MAX_BYTES, 1, 500)),
+        ("F-721", (i32::MAX, 1, 500), (1 << 20, 1, 500)),
         ("F-722", (100, 1000, 500), (100, 100, 500)),
         ("F-722 at once", (100, 1, -1), (100, 1, 0)),
         ("F-725", (0, 1, 10), (0, 0, 10)),
@@ -21,7 +21,7 @@ fn request_limits_are_clamped() {
             FetchRequest::default().with_max_bytes(max_bytes).with_min_bytes(min_bytes).with_max_wait_ms(max_wait_ms);
         let (max_bytes, min_bytes, max_wait_ms) = expected;
         let max_wait = Duration::from_millis(max_wait_ms);
-        assert_eq!(FetchLimits::of(&request), FetchLimits { max_bytes, min_bytes, max_wait }, "{rule}");
+        assert_eq!(FetchLimits::of(&request, 1 << 20), FetchLimits { max_bytes, min_bytes, max_wait }, "{rule}");
     }
 }
 

@@ -12,7 +12,7 @@ use crate::api::fetch::DOWNLOAD_PAUSE;
 use crate::api::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::coordinator::share_groups::Placement;
-use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
+use crate::engine::fetch::Isolation;
 use crate::engine::group::OffsetReset;
 use crate::engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
 use crate::engine::{Offset, PartitionId, Refusal, SortedMap};
@@ -73,7 +73,10 @@ impl<'a> Taker<'a> {
             call,
             ticket,
             allowance: Allowance::of(limits.max_records, !limits.is_strict),
-            max_bytes: usize::try_from(limits.max_bytes).unwrap_or(0).min(FETCH_MAX_BYTES).min(quota_bytes),
+            max_bytes: usize::try_from(limits.max_bytes)
+                .unwrap_or(0)
+                .min(ctx.config.net.max_fetch_bytes)
+                .min(quota_bytes),
             max_wait: Duration::from_millis(u64::try_from(limits.max_wait_ms).unwrap_or(0)),
             logs: SortedMap::new(),
             results: Vec::new(),

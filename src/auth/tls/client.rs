@@ -4,14 +4,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::ClientConfig;
+use rustls::crypto::ring::kx_group::SECP384R1;
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
-use super::{certificates, key, provider, roots, unusable_pair};
+use super::provider_with;
+use super::stores::{certificates, identity};
+use super::trust::{Servers, Trusted};
+use crate::config::{KeyPairFiles, Store};
 
 /// Where Debian, Red Hat, SUSE and Alpine keep their CAs.
 const SYSTEM_BUNDLES: [&str; 4] = [
@@ -25,32 +27,47 @@ const SYSTEM_BUNDLES: [&str; 4] = [
 pub type ClientStream<S> = tokio_rustls::client::TlsStream<S>;
 
 /// Which servers a client accepts.
-#[derive(Debug, Clone, Copy)]
-pub enum Trust<'a> {
+#[derive(Debug, Clone)]
+pub enum Trust {
     /// Accepts certificates signed by the system's CAs, or by those in `SSL_CERT_FILE`.
     System,
-    /// Accepts certificates signed by a CA in this file.
-    CaFile(&'a Path),
-    /// Accepts only the first certificate in this file, under any host name.
-    Pinned(&'a Path),
+    /// Accepts the certificates in this store, and those signed by a CA in it.
+    Store(Store),
+    /// Accepts only the first certificate in this store, under any host name.
+    Pinned(Store),
 }
 
-/// Builds a client configuration. `identity` holds the paths of the client's certificate and key.
-pub fn client_config(trust: Trust<'_>, identity: Option<(&Path, &Path)>) -> Result<Arc<ClientConfig>, String> {
-    let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| error.to_string())?;
-    let builder = match trust {
-        Trust::System => builder.with_root_certificates(roots(&system_bundle()?)?),
-        Trust::CaFile(path) => builder.with_root_certificates(roots(path)?),
-        Trust::Pinned(path) => {
-            let pinned =
-                Pinned { chain: certificates(path)?, algorithms: provider().signature_verification_algorithms };
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(pinned))
-        }
+impl Trust {
+    /// Trusts a file that has no password, or else the system's CAs.
+    pub fn file(path: Option<&Path>) -> Self {
+        path.map_or(Self::System, |path| Self::Store(Store::file(path)))
+    }
+}
+
+/// Builds a client configuration. `own` is the client's certificate and key.
+pub fn client_config(trust: &Trust, own: Option<&KeyPairFiles>) -> Result<Arc<ClientConfig>, String> {
+    let servers = match trust {
+        Trust::System => Servers::OfPublicCas(Trusted::read(&Store::file(&system_bundle()?))?),
+        Trust::Store(store) => Servers::Of(Trusted::read(store)?),
+        Trust::Pinned(store) => Servers::Pinned(certificates(store)?),
     };
-    let Some((cert_file, key_file)) = identity else { return Ok(Arc::new(builder.with_no_client_auth())) };
-    let config = builder.with_client_auth_cert(certificates(cert_file)?, key(key_file)?);
-    config.map(Arc::new).map_err(|error| unusable_pair(cert_file, key_file, &error))
+    configure(servers, own)
+}
+
+/// For an HTTP client that needs a configuration but uses no TLS, perhaps on a machine without CAs.
+pub fn trusting_nobody() -> Result<Arc<ClientConfig>, String> {
+    configure(Servers::Pinned(Vec::new()), None)
+}
+
+fn configure(servers: Servers, own: Option<&KeyPairFiles>) -> Result<Arc<ClientConfig>, String> {
+    let builder =
+        ClientConfig::builder_with_provider(provider_with(&[SECP384R1])).with_safe_default_protocol_versions();
+    let builder =
+        builder.map_err(|error| error.to_string())?.dangerous().with_custom_certificate_verifier(Arc::new(servers));
+    Ok(Arc::new(match own {
+        Some(files) => builder.with_client_cert_resolver(identity(files)?.0),
+        None => builder.with_no_client_auth(),
+    }))
 }
 
 fn system_bundle() -> Result<PathBuf, &'static str> {
@@ -70,49 +87,4 @@ pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
 ) -> io::Result<ClientStream<S>> {
     TlsConnector::from(config).connect(server_name(host)?, socket).await
-}
-
-#[derive(Debug)]
-struct Pinned {
-    chain: Vec<CertificateDer<'static>>,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for Pinned {
-    fn verify_server_cert(
-        &self,
-        presented: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        if self.chain.first() == Some(presented) {
-            Ok(ServerCertVerified::assertion())
-        } else {
-            Err(CertificateError::UnknownIssuer.into())
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
 }

@@ -2,21 +2,23 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustls::ServerConfig;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ConfigBuilder, ServerConfig, WantsVerifier};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
-use super::{Metered, certificates, explain, key, provider, roots, unusable_pair};
+use super::stores::{bytes, identity};
+use super::trust::{Clients, Trusted};
+use super::{Metered, of_protocol, provider};
 use crate::auth::rules::MappingRules;
-use crate::auth::{certificate, read, sha256, workers};
-use crate::config::{ClientAuth, Tls};
+use crate::auth::{certificate, sha256, workers};
+use crate::config::{ClientAuth, Source, Store, Tls};
 use crate::engine::access::Principal;
 use crate::metrics::{CertificateExpiry, Metrics};
 
@@ -43,7 +45,7 @@ struct Loaded {
 }
 
 /// The digest of each file that can be read.
-type Fingerprint = [Option<[u8; 32]>; 3];
+type Fingerprint = [Option<[u8; 32]>; 6];
 
 impl std::fmt::Debug for Acceptor {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -55,10 +57,8 @@ impl Acceptor {
     /// Loads the files, and reloads them on change until the acceptor is dropped. `name` identifies the port in logs
     /// and metrics.
     pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
-        let failed = |why| format!("TLS cannot be set up for {name}: {why}");
-        let rules =
-            MappingRules::parse(&files.principal_rules).map_err(|why| failed(format!("tls.principal_rules: {why}")))?;
-        let seen = fingerprint(&files);
+        let failed = |why| unusable(name, why);
+        let (rules, seen) = (rules(&files).map_err(failed)?, fingerprint(&files));
         let (config, not_after_s) = load(&files).map_err(failed)?;
         let current = Mutex::new(Loaded { config, not_after_s, gauge: CertificateExpiry::default() });
         let acceptor = Arc::new(Self { name: name.to_owned(), files, rules, current });
@@ -66,6 +66,17 @@ impl Acceptor {
         let thread = std::thread::Builder::new().name("tls-reload".to_owned());
         thread.spawn(move || reload_loop(&weak, seen)).map_err(|error| failed(error.to_string()))?;
         Ok(acceptor)
+    }
+
+    /// Fails as [`open`](Self::open) would. It leaves out the stores that a startup creates first.
+    pub fn check(name: &str, files: &ServerFiles, is_generated: impl Fn(&Store) -> bool) -> Result<(), String> {
+        let check = || {
+            rules(files)?;
+            ciphers(files)?;
+            (!is_generated(&files.own.cert)).then(|| identity(&files.own)).transpose()?;
+            (!files.client_cas.as_ref().is_some_and(&is_generated)).then(|| verifier(files)).transpose().map(drop)
+        };
+        check().map_err(|why| unusable(name, why))
     }
 
     /// Exports the expiry of the certificate that is in use, from now on.
@@ -93,7 +104,8 @@ impl Acceptor {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.current.lock().config));
-        let explained = |error: io::Error| error.downcast().map_or_else(|other| other, |tls| refusal(explain(&tls)));
+        let explained =
+            |error: io::Error| error.downcast().map_or_else(|other| other, |tls| refusal(of_protocol(&tls, "client")));
         let mut stream = workers::drive(Box::pin(acceptor.accept(Metered::new(socket)))).await.map_err(explained)?;
         stream.get_mut().0.lift();
         Ok(stream)
@@ -109,13 +121,23 @@ impl Acceptor {
     }
 }
 
+fn unusable(port: &str, why: String) -> String {
+    format!("TLS cannot be set up for {port}: {why}")
+}
+
+fn rules(files: &ServerFiles) -> Result<MappingRules, String> {
+    MappingRules::parse(&files.principal_rules).map_err(|why| format!("tls.principal_rules: {why}"))
+}
+
 fn refusal(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
 fn fingerprint(files: &ServerFiles) -> Fingerprint {
-    let digest = |path: Option<&PathBuf>| Some(sha256(&read(path?).ok()?));
-    [Some(&files.cert_file), Some(&files.key_file), files.client_ca_file.as_ref()].map(digest)
+    let digest = |source: Option<&Source>| Some(sha256(&bytes(source?).ok()?));
+    let stores = [Some(&files.own.cert), Some(&files.own.key), files.client_cas.as_ref()];
+    let [[a, b], [c, d], [e, f]] = stores.map(|it| [it.map(|it| &it.source), it.and_then(|it| it.password.as_ref())]);
+    [a, b, c, d, e, f].map(digest)
 }
 
 fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
@@ -146,32 +168,39 @@ fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
     }
 }
 
+fn ciphers(files: &ServerFiles) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
+    let Tls { versions, cipher_suites, .. } = files;
+    let mut provider = Arc::unwrap_or_clone(provider());
+    // rustls has a prefix of its own for the suites of TLS 1.3.
+    let is_listed = |name: &str| cipher_suites.contains(&name.replace("TLS13_", "TLS_"));
+    provider.cipher_suites.retain(|it| cipher_suites.is_empty() || it.suite().as_str().is_some_and(is_listed));
+    let all = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
+    let offered: Vec<_> = all.filter(|(name, _)| versions.iter().any(|it| it == name)).map(|(_, it)| it).collect();
+    let none = "tls.cipher_suites and tls.versions leave no cipher with AES-GCM or ChaCha20, and ECDHE";
+    ServerConfig::builder_with_provider(provider.into()).with_protocol_versions(&offered).map_err(|_| none.to_owned())
+}
+
 /// The configuration, and when its certificate expires.
 fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
-    let chain = certificates(&files.cert_file)?;
-    let leaf = chain.first().and_then(|leaf| certificate::parse(leaf).ok());
-    let leaf = leaf.ok_or_else(|| format!("the certificate in {} is malformed", files.cert_file.display()))?;
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
-        .with_client_cert_verifier(verifier(files)?)
-        .with_single_cert(chain, key(&files.key_file)?)
-        .map_err(|error| unusable_pair(&files.cert_file, &files.key_file, &error))?;
+    let (own, not_after_s) = identity(&files.own)?;
+    let mut config = ciphers(files)?.with_client_cert_verifier(verifier(files)?).with_cert_resolver(own);
     // A resumed session would skip the check of the client's certificate, which may have expired since.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    Ok((Arc::new(config), leaf.not_after_s))
+    Ok((Arc::new(config), not_after_s))
 }
 
 fn verifier(files: &ServerFiles) -> Result<Arc<dyn ClientCertVerifier>, String> {
-    let required = || {
-        let path = files.client_ca_file.as_ref().ok_or("client certificates need tls.client_ca_file")?;
-        Ok::<_, String>(WebPkiClientVerifier::builder_with_provider(Arc::new(roots(path)?), provider()))
-    };
-    let builder = match files.client_auth {
-        ClientAuth::None => return Ok(WebPkiClientVerifier::no_client_auth()),
-        ClientAuth::Requested => required()?.allow_unauthenticated(),
-        ClientAuth::Required => required()?,
-    };
-    builder.build().map_err(|error| error.to_string())
+    if files.client_auth == ClientAuth::None {
+        return Ok(WebPkiClientVerifier::no_client_auth());
+    }
+    let store = files.client_cas.as_ref().ok_or("client certificates need tls.client_ca_file")?;
+    let trusted = Trusted::read(store)?;
+    if let leaves @ 1.. = trusted.leaves() {
+        let name = &store.source;
+        tracing::warn!(
+            "{leaves} of the certificates in {name} are not a CA's: each admits its holder, but none that it has signed"
+        );
+    }
+    Ok(Arc::new(Clients::new(trusted, files.client_auth == ClientAuth::Required)))
 }

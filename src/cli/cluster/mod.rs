@@ -4,7 +4,6 @@
 mod checks;
 pub mod lead;
 mod moving;
-mod progress;
 mod status;
 
 use std::io::{self, Write};
@@ -14,6 +13,7 @@ use clap::{Args, Subcommand};
 
 use super::doctor::{DoctorError, Report};
 use super::{size, values};
+use crate::cli::progress::Display;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::http::admin_client::AdminPort;
@@ -23,7 +23,6 @@ use crate::store::dir_lock::DirLock;
 use crate::store::names::CACHE;
 pub(in crate::cli) use checks::check;
 use moving::{Adopt, Export};
-use progress::Display;
 
 /// The folder of a command's cache in `data_dir` has this name and the process id.
 const CACHE_PREFIX: &str = "restore.";
@@ -123,7 +122,11 @@ fn with_cache<T>(
     })?;
     remove_stale_caches(&config.data_dir);
     let (clock, display) = (Clock::system(), Display::new(Clock::system()));
-    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&setup, &|it| display.show(it)));
+    let show = |progress: Progress<'_>| match progress {
+        Progress::Stage(text) => display.stage(text),
+        Progress::Bytes { doing, done, total } => display.share(doing, (done, total), &super::size::decimal(total)),
+    };
+    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&setup, &show));
     drop(display);
     remove_cache(&dir);
     outcome

@@ -17,7 +17,7 @@ use crate::store::log::is_partition;
 use crate::store::meta::Replica;
 use crate::store::names::{META, META_WAL, partition_file};
 use crate::store::os_disk::OsDisk;
-use crate::store::unfinished::refuse_unfinished_restore;
+use crate::store::unfinished::refuse_unfinished_copy;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Adopt {
@@ -86,7 +86,7 @@ impl Adopt {
 /// Only the files themselves are uploaded, so they must be sound and no journal may have more than they do.
 fn check_source(disk: &OsDisk, root: &Path) -> Result<(), String> {
     let label = root.display();
-    refuse_unfinished_restore(root)?;
+    refuse_unfinished_copy(root)?;
     let found = verify::inspect_meta(root, disk, &Clock::system()).map_err(|error| error.to_string())?;
     let is_backup = backup::is_backup(root) && !found.started;
     let damaged = |damage: Vec<String>, advice: &str| match damage.is_empty() {

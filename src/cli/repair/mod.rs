@@ -27,7 +27,7 @@ use crate::store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
 use crate::store::names::META;
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
-use crate::store::unfinished::refuse_unfinished_restore;
+use crate::store::unfinished::refuse_unfinished_copy;
 use apply::RowStore;
 use plan::Plan;
 
@@ -66,7 +66,7 @@ fn transaction(text: &str) -> Result<(String, Offset), String> {
 /// Repairs the directory at `root` and writes the plan and the result to `out`. Fails if any damage remains.
 pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     verify::check_access(root)?;
-    refuse_unfinished_restore(root).map_err(VerifyError::Failed)?;
+    refuse_unfinished_copy(root).map_err(VerifyError::Failed)?;
     let _lock = if flags.dry_run { DirLock::take_shared(root) } else { DirLock::take(root).map(Some) }
         .map_err(|error| in_use(root, &error))?;
     let clock = Clock::system();

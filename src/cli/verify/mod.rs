@@ -69,6 +69,7 @@ impl From<StoreError> for VerifyError {
 pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     let label = root.display();
     check_access(root)?;
+    crate::store::unfinished::refuse_unfinished_import(root).map_err(VerifyError::Failed)?;
     let _lock = DirLock::take_shared(root).map_err(|error| {
         VerifyError::Failed(if error.kind() == io::ErrorKind::WouldBlock {
             format!("{label} is in use by {}: stop it first, or verify a backup", dir_lock::holder(root))

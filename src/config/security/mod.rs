@@ -1,17 +1,21 @@
 //! Settings of TLS, SASL, ACLs and the admin port, as the rest of the broker reads them.
 
 mod resolve;
+mod stores;
 #[cfg(test)]
 mod tests;
 
 use std::path::{Path, PathBuf};
 
-use super::{AdminAuth, ClientAuth, Config};
+use super::{AdminAuth, ClientAuth, Config, Secret};
 
 pub(super) use resolve::{resolve, warnings};
+pub use stores::{KeyPairFiles, Source, Store};
 
 /// The folder of the data directory that holds the development certificates.
 pub const CERTS_DIR: &str = "certs";
+
+pub(super) const TLS_VERSIONS: &[&str] = &["TLSv1.2", "TLSv1.3"];
 
 /// Kafka's `security.protocol`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -81,18 +85,19 @@ impl Mechanism {
     }
 }
 
-/// The TLS settings of one port. The files are PEM, and have not been opened yet.
+/// The TLS settings of one port. The files have not been opened yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tls {
-    /// The certificate, followed by its intermediates.
-    pub cert_file: PathBuf,
-    /// The private key. It may be in the same file.
-    pub key_file: PathBuf,
-    /// The CAs of client certificates. It is set wherever clients are asked for one.
-    pub client_ca_file: Option<PathBuf>,
+    pub own: KeyPairFiles,
+    /// The trusted certificates of clients and their CAs. It is set wherever clients are asked for one.
+    pub client_cas: Option<Store>,
     pub client_auth: ClientAuth,
     /// Kafka's `ssl.principal.mapping.rules`.
     pub principal_rules: String,
+    /// Such as `TLSv1.3`.
+    pub versions: Vec<String>,
+    /// By their IANA names. If there are none, all are offered.
+    pub cipher_suites: Vec<String>,
 }
 
 impl Tls {
@@ -100,11 +105,12 @@ impl Tls {
     pub fn dev(data_dir: &Path) -> Self {
         let dir = data_dir.join(CERTS_DIR);
         Self {
-            cert_file: dir.join("server.crt"),
-            key_file: dir.join("server.key"),
-            client_ca_file: Some(dir.join("ca.crt")),
+            own: KeyPairFiles::files(&dir.join("server.crt"), &dir.join("server.key")),
+            client_cas: Some(Store::file(&dir.join("ca.crt"))),
             client_auth: ClientAuth::None,
             principal_rules: "DEFAULT".to_owned(),
+            versions: TLS_VERSIONS.iter().map(ToString::to_string).collect(),
+            cipher_suites: Vec::new(),
         }
     }
 }
@@ -118,10 +124,18 @@ pub struct OAuth {
     pub ca_file: Option<PathBuf>,
     /// The required value of the `iss` claim.
     pub issuer: Option<String>,
-    /// `aud` must name one of these.
+    /// `aud` must name one of these. If there are none, a token must have no `aud`.
     pub audience: Vec<String>,
     /// The claim that names the user.
     pub subject_claim: String,
+    /// How far the issuer's clock may differ from ours (S-843).
+    pub clock_skew_seconds: i64,
+    /// How often a URL is read when no unknown key triggers a read.
+    pub refresh_ms: u64,
+    /// `HTTPS_PROXY`, which may hold a password.
+    pub proxy: Option<Secret>,
+    /// `NO_PROXY`.
+    pub no_proxy: String,
 }
 
 /// The location of a JSON Web Key Set.

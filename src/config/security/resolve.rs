@@ -5,24 +5,34 @@ use std::path::{Path, PathBuf};
 use crate::config::syntax::{self, Syntax};
 use crate::config::values::Values;
 use crate::config::{
-    AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Listener, Mechanism, OAuth, Protocol, Secret, Tls, users,
+    AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Environment, KeyPairFiles, Listener, Mechanism, OAuth,
+    Protocol, Secret, Source, Store, Tls, users,
 };
 
 fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
     Err(ConfigError(why.into()))
 }
 
-/// Completes `config`, and reads the files that hold passwords and the token. Relative paths begin at `dir`.
-pub(in crate::config) fn resolve(config: &mut Config, values: &Values, dir: &Path) -> Result<(), ConfigError> {
-    let dev_certs: bool = values.get("tls.dev_certs")?;
+/// Completes `config`, and reads the files that hold passwords and the token.
+pub(in crate::config) fn resolve(
+    config: &mut Config,
+    values: &Values,
+    environment: &Environment,
+    notes: &mut Vec<String>,
+) -> Result<(), ConfigError> {
+    let (dir, dev_certs) = (&environment.dir, values.get::<bool>("tls.dev_certs")?);
     if key_pair(values, "tls")?.is_some() && dev_certs {
         return refuse("tls.cert_file and tls.dev_certs are both set: keep one of them");
     }
     let hosts = syntax::certificate_hosts(&values.value("tls.dev_hosts")).map_err(ConfigError)?;
     config.dev_certs = dev_certs.then_some(hosts);
-    config.sasl.oauth = oauth(values)?;
+    config.sasl.oauth = oauth(values, "", environment)?;
+    let has_keys = values.entries().any(|entry| entry.key.ends_with("sasl.oauth.jwks"));
+    if !has_keys && ["ca_file", "issuer", "audience"].iter().any(|name| is_set(values, &format!("sasl.oauth.{name}"))) {
+        return refuse("sasl.oauth has no keys to check tokens with: set sasl.oauth.jwks");
+    }
     for (name, open) in config.listeners.iter_mut() {
-        listener(open, &format!("listeners.{}", name.as_str()), values)?;
+        listener(open, &format!("listeners.{}", name.as_str()), values, environment)?;
     }
     let client_auth = values.get("admin.client_auth")?;
     if values.get("admin.tls")? {
@@ -34,8 +44,10 @@ pub(in crate::config) fn resolve(config: &mut Config, values: &Values, dir: &Pat
         config.console.tls = Some(port_tls(values, "console", "tls", ClientAuth::None)?);
     }
     config.admin.token = admin_token(values, dir)?;
+    notes.extend(config.admin.token.as_ref().and_then(Secret::oddity).map(|why| format!("the admin token {why}")));
     let users_file: Option<PathBuf> = values.get("users_file")?;
-    config.users = users::load(&values.value("users"), users_file.as_deref(), dir).map_err(ConfigError)?;
+    config.users =
+        users::load(&values.value("users"), users_file.as_deref(), environment, notes).map_err(ConfigError)?;
     config.acls = syntax::rules(&values.value("acls")).map_err(ConfigError)?;
     config.acl.super_users = syntax::principals(&values.value("acl.super_users")).map_err(ConfigError)?;
     if !config.acls.is_empty() && !config.acl.enabled {
@@ -54,15 +66,27 @@ pub(in crate::config) fn resolve(config: &mut Config, values: &Values, dir: &Pat
 }
 
 /// Returns the certificate and key files under `prefix`, which must be set together.
-fn key_pair(values: &Values, prefix: &str) -> Result<Option<(PathBuf, PathBuf)>, ConfigError> {
-    let file = |name: &str| values.get::<Option<PathBuf>>(&format!("{prefix}.{name}"));
+fn key_pair(values: &Values, prefix: &str) -> Result<Option<KeyPairFiles>, ConfigError> {
+    let file = |name: &str| store(values, &format!("{prefix}.{name}"), prefix, "tls.key_password");
     match (file("cert_file")?, file("key_file")?) {
-        (Some(_), None) => refuse(format!("{prefix}.cert_file is set without its key: set {prefix}.key_file too")),
+        (Some(_), None) => refuse(format!(
+            "{prefix}.cert_file is set without its key: set {prefix}.key_file too, which may be the same file"
+        )),
         (None, Some(_)) => {
             refuse(format!("{prefix}.key_file is set without its certificate: set {prefix}.cert_file too"))
         }
-        (cert, key) => Ok(cert.zip(key)),
+        (cert, key) => Ok(cert.zip(key).map(|(cert, key)| KeyPairFiles { cert, key })),
     }
+}
+
+/// Returns the store that `key` names. A password under the prefix `own` overrides the general one.
+fn store(values: &Values, key: &str, own: &str, password_setting: &'static str) -> Result<Option<Store>, ConfigError> {
+    let password = |key: &str| match (values.get::<Option<String>>(key)?, values.get(&format!("{key}_file"))?) {
+        (Some(_), Some(_)) => refuse(format!("{key} and {key}_file are both set: keep one of them")),
+        (text, file) => Ok(text.map(|text| Source::Text(Secret::new(text))).or(Option::map(file, Source::File))),
+    };
+    let password = password(&password_setting.replacen("tls", own, 1))?.or(password(password_setting)?);
+    Ok(values.get::<Option<String>>(key)?.map(|value| Store { source: Source::of(&value), password, password_setting }))
 }
 
 fn admin_token(values: &Values, dir: &Path) -> Result<Option<Secret>, ConfigError> {
@@ -78,26 +102,37 @@ fn admin_token(values: &Values, dir: &Path) -> Result<Option<Secret>, ConfigErro
     Ok(Some(token))
 }
 
-fn oauth(values: &Values) -> Result<Option<OAuth>, ConfigError> {
-    let ca_file: Option<PathBuf> = values.get("sasl.oauth.ca_file")?;
-    let issuer: Option<String> = values.get("sasl.oauth.issuer")?;
-    let audience: Vec<String> = values.get("sasl.oauth.audience")?;
-    let subject_claim = values.get("sasl.oauth.subject_claim")?;
-    match values.get::<Option<String>>("sasl.oauth.jwks")? {
-        None if ca_file.is_none() && issuer.is_none() && audience.is_empty() => Ok(None),
-        None => refuse("sasl.oauth has no keys to check tokens with: set sasl.oauth.jwks"),
-        Some(_) if audience.is_empty() => {
-            refuse("sasl.oauth.jwks would admit tokens that were issued for other services: set sasl.oauth.audience")
-        }
-        Some(jwks) => {
-            let jwks = syntax::jwks(&jwks).map_err(ConfigError)?;
-            Ok(Some(OAuth { jwks, ca_file, issuer, audience, subject_claim }))
-        }
-    }
+fn is_set(values: &Values, key: &str) -> bool {
+    values.get::<Vec<String>>(key).is_ok_and(|items| !items.is_empty())
+}
+
+/// Returns `None` if there are no keys. The settings under `prefix` override the general ones.
+fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Option<OAuth>, ConfigError> {
+    let key = |name: &str| {
+        let general = format!("sasl.oauth.{name}");
+        Some(format!("{prefix}{general}")).filter(|key| values.entry(key).is_some()).unwrap_or(general)
+    };
+    let Some(jwks) = values.get::<Option<String>>(&key("jwks"))? else { return Ok(None) };
+    let variable = |name: &str| {
+        let given = [name.to_lowercase(), name.to_owned()].map(|name| environment.vars.get(&name).cloned());
+        given.into_iter().flatten().find(|value| !value.is_empty())
+    };
+    Ok(Some(OAuth {
+        jwks: syntax::jwks(&jwks).map_err(ConfigError)?,
+        ca_file: values.get(&key("ca_file"))?,
+        issuer: values.get(&key("issuer"))?,
+        audience: values.get(&key("audience"))?,
+        subject_claim: values.get(&key("subject_claim"))?,
+        clock_skew_seconds: values.get(&key("clock_skew_seconds"))?,
+        refresh_ms: values.get(&key("refresh_ms"))?,
+        proxy: variable("HTTPS_PROXY").map(Secret::new),
+        no_proxy: variable("NO_PROXY").unwrap_or_default(),
+    }))
 }
 
 /// `key` is `listeners.NAME`.
-fn listener(open: &mut Listener, key: &str, values: &Values) -> Result<(), ConfigError> {
+fn listener(open: &mut Listener, key: &str, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
+    open.max_connections = values.get(&format!("{key}.max_connections"))?;
     let protocol: Option<String> = values.get(&format!("{key}.protocol"))?;
     let protocol = protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
     let check_unused = |part: &str, protocols: &str| {
@@ -117,8 +152,12 @@ fn listener(open: &mut Listener, key: &str, values: &Values) -> Result<(), Confi
     if !protocol.has_sasl() {
         return check_unused("sasl", "SASL_SSL or SASL_PLAINTEXT");
     }
-    let is_possible =
-        |mechanism: &Mechanism| *mechanism != Mechanism::OAuthBearer || values.entry("sasl.oauth.jwks").is_some();
+    open.max_reauth_ms = values.get(&format!("{key}.sasl.max_reauth_ms"))?;
+    if values.entries().any(|entry| entry.key.starts_with(&format!("{key}.sasl.oauth."))) {
+        open.oauth = oauth(values, &format!("{key}."), environment)?;
+    }
+    let has_keys = open.oauth.is_some() || values.entry("sasl.oauth.jwks").is_some();
+    let is_possible = |mechanism: &Mechanism| *mechanism != Mechanism::OAuthBearer || has_keys;
     open.mechanisms = match values.entry(&format!("{key}.sasl.mechanisms")).or(values.entry("sasl.mechanisms")) {
         Some(named) => syntax::mechanisms(&named.value).map_err(ConfigError)?,
         None => Mechanism::ALL.into_iter().filter(is_possible).collect(),
@@ -136,19 +175,26 @@ fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> 
     };
     let data_dir: PathBuf = values.get("data_dir")?;
     let dev = values.get::<bool>("tls.dev_certs")?.then(|| Tls::dev(&data_dir));
-    let (dev_pair, dev_ca) = dev.map(|dev| ((dev.cert_file, dev.key_file), dev.client_ca_file)).unzip();
-    let Some((cert_file, key_file)) = key_pair(values, own)?.or(key_pair(values, "tls")?).or(dev_pair) else {
+    let (dev_pair, dev_ca) = dev.map(|dev| (dev.own, dev.client_cas)).unzip();
+    let Some(pair) = key_pair(values, own)?.or(key_pair(values, "tls")?).or(dev_pair) else {
         return refuse(format!(
             "{port} uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests"
         ));
     };
-    let client_ca_file = values.get::<Option<PathBuf>>(&key("client_ca_file"))?.or(dev_ca.flatten());
-    if client_auth != ClientAuth::None && client_ca_file.is_none() {
+    let client_cas = store(values, &key("client_ca_file"), own, "tls.client_ca_password")?.or(dev_ca.flatten());
+    if client_auth != ClientAuth::None && client_cas.is_none() {
         return refuse(format!(
             "{port} asks clients for a certificate and has no CA to check it with: set tls.client_ca_file"
         ));
     }
-    Ok(Tls { cert_file, key_file, client_ca_file, client_auth, principal_rules: values.get(&key("principal_rules"))? })
+    Ok(Tls {
+        own: pair,
+        client_cas,
+        client_auth,
+        principal_rules: values.get(&key("principal_rules"))?,
+        versions: values.get(&key("versions"))?,
+        cipher_suites: values.get(&key("cipher_suites"))?,
+    })
 }
 
 /// Warnings about settings that are valid but protect less than they seem to.
@@ -167,7 +213,20 @@ pub(in crate::config) fn warnings(config: &Config, values: &Values) -> Result<Ve
         }));
     }
     let has_tls = any(&|open| open.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
+    let offering = config.listeners.iter().filter(|(_, open)| open.mechanisms.contains(&Mechanism::OAuthBearer));
+    let oauth: Vec<&OAuth> =
+        offering.filter_map(|(_, open)| open.oauth.as_ref().or(config.sasl.oauth.as_ref())).collect();
     let general = [
+        (
+            oauth.iter().any(|oauth| oauth.issuer.is_none()),
+            "sasl.oauth.issuer is not set, so a token of any issuer that signs with these keys is admitted, such as \
+             another tenant of the same provider",
+        ),
+        (
+            oauth.iter().any(|oauth| oauth.audience.is_empty()),
+            "sasl.oauth.audience is not set, so any token without an aud claim is admitted, whichever service it was \
+             issued for, and any token with one is refused",
+        ),
         (
             (values.entry("sasl.mechanisms").is_some() || config.sasl.oauth.is_some())
                 && !any(&|open| open.protocol().has_sasl()),

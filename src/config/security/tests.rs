@@ -27,7 +27,7 @@ fn a_listener_overrides_the_general_settings() {
         sasl_port = { bind = '127.0.0.1:2', sasl.mechanisms = ['plain'] }";
     let config = load(&["ONCELOG_LISTENERS__SASL_PORT__PROTOCOL=SASL_PLAINTEXT"], text, &[]).unwrap().config;
     let summary = |(_, listener): (_, &Listener)| {
-        (listener.tls.clone().map(|tls| (tls.cert_file, tls.client_auth)), listener.mechanisms.len())
+        (listener.tls.clone().map(|tls| (tls.own.cert.source.to_string(), tls.client_auth)), listener.mechanisms.len())
     };
     let wanted = [(Some(("c".into(), ClientAuth::None)), 3), (Some(("c2".into(), ClientAuth::Required)), 0), (None, 1)];
     assert_eq!(config.listeners.iter().map(summary).collect::<Vec<_>>(), wanted);
@@ -46,10 +46,9 @@ fn mistakes_are_explained_without_secrets() {
             "set sasl.oauth.jwks",
         ),
         ("sasl.mechanisms = 'PLAIN,GSSAPI'", "\"GSSAPI\" is not supported"),
-        ("sasl.oauth.jwks = 'keys.json'", "set sasl.oauth.audience"),
         ("sasl.oauth.jwks = 'https://a:hunter2@idp/keys'", "password in the URL"),
         ("tls.cert_file = 'c'", "set tls.key_file"),
-        ("tls.key_file = '-----BEGIN PRIVATE KEY----- hunter2'", "PEM text: write a path"),
+        ("tls.key_file = '-----BEGIN PRIVATE KEY----- hunter2'", "set tls.cert_file"),
         ("tls = { cert_file = 'c', key_file = 'k', dev_certs = true }", "keep one"),
         ("tls = { cert_file = 'c', key_file = 'k' }\nadmin = { tls = true, client_auth = 'required' }", "has no CA"),
         ("tls.dev_hosts = 'a:9092'", "neither a host name"),
@@ -154,25 +153,23 @@ fn kafkas_variables_count_where_a_listener_is_secure() {
     assert_eq!((config.acl.enabled, config.sasl.max_reauth_ms), (true, 5_000));
     assert_eq!(config.acl.super_users, ["User:admin", "User:CN=a,O=b"]);
     let listener = config.listener(&ListenerName::External).unwrap().clone();
-    let Tls { key_file, client_ca_file, client_auth, .. } = listener.tls.unwrap();
+    let Tls { own, client_cas, client_auth, .. } = listener.tls.unwrap();
     assert_eq!(
-        (key_file, client_ca_file, client_auth),
-        ("both.pem".into(), Some("ca.pem".into()), ClientAuth::Required)
+        (own.key.source, client_cas.unwrap().source, client_auth),
+        (Source::File("both.pem".into()), Source::File("ca.pem".into()), ClientAuth::Required)
     );
     assert_eq!(listener.mechanisms, [Mechanism::ScramSha512]);
 }
 
 #[test]
 fn unsupported_security_variables_fail_startup() {
-    let jaas = "KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_SASL_JAAS_CONFIG=Module required user_a=\"hunter2\";";
+    let jaas = "KAFKA_SASL_JAAS_CONFIG=Module required user_a=\"hunter2\" user_a=\"other\";";
     for (variable, wanted, remedy) in [
-        ("KAFKA_SSL_KEYSTORE_TYPE=JKS", "type PEM", Some("ONCELOG_TLS__DEV_CERTS=true")),
-        ("KAFKA_SSL_TRUSTSTORE_TYPE=JKS", "has no CA", Some("ONCELOG_TLS__CLIENT_CA_FILE=ca")),
-        (jaas, "set ONCELOG_USERS", Some("ONCELOG_USERS=a:b")),
+        (jaas, "a second password", Some("ONCELOG_USERS=a:b")),
         ("KAFKA_AUTHORIZER_CLASS_NAME=com.example.Own", "cannot run here", None),
         ("KAFKA_PRINCIPAL_BUILDER_CLASS=com.example.Own", "cannot run here", None),
-        ("KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.3", "cannot be honoured", None),
-        ("KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_CONNECTIONS_MAX_REAUTH_MS=1", "for one listener", None),
+        ("KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.1", "cannot be honoured", None),
+        ("KAFKA_LISTENER_NAME_SASL_SSL_SUPER_USERS=User:a", "for one listener", None),
     ] {
         let error = env(&[KAFKA, &[SECURE, variable]].concat()).unwrap_err().to_string();
         assert!(error.contains(wanted) && !error.contains(SECRET), "{variable}: {error}");

@@ -274,7 +274,8 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogE
         Replication::Refuse if factor > 1 => {
             let message = format!(
                 "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot \
-                 be reached because only 1 broker(s) are registered."
+                 be reached because only 1 broker(s) are registered. With topics.accept_replication_factor = true, \
+                 the broker creates such a topic with one replica."
             );
             Err(CatalogError::new(Refusal::InvalidReplicationFactor, message))
         }
@@ -318,7 +319,7 @@ pub(super) fn check_brokers(brokers: &[i32], defaults: &Defaults) -> Result<(), 
     let node_id = defaults.node_id;
     match brokers {
         [only] if *only == node_id => Ok(()),
-        [_, ..] if defaults.replication == Replication::Cluster => {
+        [_, ..] if defaults.replication != Replication::Refuse => {
             let distinct: SortedSet<&i32> = brokers.iter().filter(|id| **id >= 0).collect();
             let wrong = || bad_assignment("A partition is assigned to a broker twice, or to a negative id.".to_owned());
             if distinct.len() == brokers.len() { Ok(()) } else { Err(wrong()) }

@@ -62,7 +62,7 @@ impl CoordinatorState {
         if id.is_empty() {
             return Err(Refusal::InvalidGroupId);
         }
-        Ok(self.consumer_group(id).ok_or(Refusal::GroupIdNotFound)?.describe(&self.catalog))
+        Ok(self.consumer_group(id).ok_or(Refusal::GroupIdNotFound)?.describe(&self.catalog, self.policy))
     }
 
     /// Checks the member that an OffsetFetch names. A classic group does not check it (O-627, O-628).
@@ -87,7 +87,7 @@ impl CoordinatorState {
 
     /// Groups see the topics as of the last commit, because that is what `revision` counts.
     pub(super) fn step_context(&self, now: Now) -> StepContext<'_> {
-        StepContext { catalog: &self.catalog, revision: self.revision, now }
+        StepContext { catalog: &self.catalog, revision: self.revision, policy: self.policy, now }
     }
 
     pub(super) fn apply_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> GroupEffects {

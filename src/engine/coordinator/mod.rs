@@ -30,6 +30,7 @@ use std::sync::Arc;
 
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
+use crate::engine::group::consumer::ConsumerPolicy;
 use crate::engine::group::share::{SessionKey, ShareSession, Window};
 use crate::engine::group::{AnyGroup, GroupOverrides};
 use crate::engine::layered::{Layered, RowChange};
@@ -110,6 +111,7 @@ pub struct CoordinatorState {
     /// Counts the commits that changed `catalog` or `access`, so that a group can tell when to look at them again.
     revision: u64,
     limits: CoordinatorLimits,
+    policy: ConsumerPolicy,
     usage: Usage,
     /// The growth that this turn's steps were allowed.
     admitted: Usage,
@@ -294,6 +296,11 @@ impl CoordinatorState {
     #[must_use]
     pub fn with_limits(self, limits: CoordinatorLimits) -> Self {
         Self { limits, ..self }
+    }
+
+    #[must_use]
+    pub fn with_policy(self, policy: ConsumerPolicy) -> Self {
+        Self { policy, ..self }
     }
 
     /// Returns the limit that refused the last step, if one did, and the name that was refused.

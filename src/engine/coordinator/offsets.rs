@@ -226,7 +226,7 @@ impl CoordinatorState {
             });
             Some(GroupProgress {
                 id: id.clone(),
-                description: group.describe(self.catalog()),
+                description: group.describe(self.catalog(), self.policy),
                 group_type: group.group_type(),
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),

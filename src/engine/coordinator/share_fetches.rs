@@ -17,8 +17,6 @@ use crate::engine::group::{GroupConfig, GroupSettings};
 use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedSet};
 use crate::known_bugs::{Bug, is_in};
 
-/// Kafka's default of `group.share.max.share.sessions`.
-const MAX_SESSIONS: usize = 2_000;
 /// All sessions together may hold this many partitions, times `share_limit_factor`. Each takes 8 bytes.
 const SESSION_PARTS: usize = 1 << 17;
 
@@ -78,7 +76,7 @@ impl CoordinatorState {
             }
             (SessionEpoch::Continue(_), Some(_)) => return Err(Refusal::InvalidShareSessionEpoch),
         };
-        let next = next.map(|session| self.with_parts(session, request)).transpose()?;
+        let next = next.map(|session| self.with_parts(session, request, turn.broker)).transpose()?;
         let acks = acks.iter().map(|(part, batches)| self.acknowledge(key, *part, batches, turn)).collect();
         if !matches!(epoch, SessionEpoch::Continue(_)) {
             self.end_session(key, turn);
@@ -91,7 +89,12 @@ impl CoordinatorState {
         Ok(Begun { acks, view: self.session_view(&ticket, turn.broker), ticket })
     }
 
-    fn with_parts(&self, session: ShareSession, request: &SessionRequest) -> Result<ShareSession, Refusal> {
+    fn with_parts(
+        &self,
+        session: ShareSession,
+        request: &SessionRequest,
+        broker: &GroupConfig,
+    ) -> Result<ShareSession, Refusal> {
         let has = |part: &PartitionId| session.parts.binary_search(part).is_ok();
         if request.epoch != SessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
             return Ok(session);
@@ -103,7 +106,9 @@ impl CoordinatorState {
         parts.retain(|part| self.parts.get(part).is_some());
         let others = || self.share_sessions.iter().filter(|(key, _)| **key != request.key);
         let all_parts = others().map(|(_, other)| other.parts.len()).sum::<usize>().saturating_add(parts.len());
-        if others().count() >= MAX_SESSIONS || all_parts > SESSION_PARTS.saturating_mul(self.share_limit_factor()) {
+        if others().count() >= broker.tuning.max_share_sessions
+            || all_parts > SESSION_PARTS.saturating_mul(self.share_limit_factor())
+        {
             return Err(Refusal::ShareSessionLimitReached);
         }
         Ok(ShareSession { parts: parts.into_iter().collect(), ..session })

@@ -41,7 +41,12 @@ impl CoordinatorState {
     ) -> Result<(HeartbeatReply, GroupEffects), HeartbeatError> {
         request.check(id.as_str())?;
         let settings = self.group_settings(id, broker);
-        let context = ShareContext { catalog: &self.catalog, settings, max_size: broker.max_size, now };
+        let context = ShareContext {
+            catalog: &self.catalog,
+            settings,
+            max_size: broker.tuning.share_max_size.unwrap_or(broker.max_size),
+            now,
+        };
         // A member of a group that a restart has forgotten is told to join again.
         let (reply, step) = match self.groups.get(id) {
             Some(AnyGroup::Share(group)) => group.heartbeat(request, context)?,

@@ -40,6 +40,7 @@ fn settings() -> GroupConfig {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 10,
+        tuning: crate::engine::group::GroupTuning::DEFAULT,
     }
 }
 
@@ -181,7 +182,8 @@ fn dump(coordinator: &CoordinatorState) -> String {
         .collect();
     let parts: Vec<_> = coordinator.all_parts().collect();
     let topics = coordinator.catalog();
-    let groups: Vec<_> = coordinator.groups.iter().map(|(id, group)| (id, group.describe(topics))).collect();
+    let groups: Vec<_> =
+        coordinator.groups.iter().map(|(id, group)| (id, group.describe(topics, coordinator.policy))).collect();
     let counters = coordinator.id_counters();
     let due =
         (coordinator.deadline_mono_ms(), coordinator.due(i64::MAX), coordinator.pending_offsets(), coordinator.rows());

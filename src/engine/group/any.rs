@@ -1,6 +1,6 @@
 //! A group of any type, for the code that need not know which.
 
-use super::consumer::ConsumerGroup;
+use super::consumer::{ConsumerGroup, ConsumerPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::{CONSUMER, Group, GroupDescription, GroupListing, OffsetAge, Subscription};
@@ -126,10 +126,10 @@ impl AnyGroup {
         GroupListing { state: self.state_name(), protocol_type, group_type: self.group_type() }
     }
 
-    pub fn describe(&self, catalog: &Catalog) -> GroupDescription {
+    pub fn describe(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
         match self {
             Self::Classic(group) => group.describe(),
-            Self::Consumer(group) => group.describe_as_classic(catalog),
+            Self::Consumer(group) => group.describe_as_classic(catalog, policy),
             Self::Share(group) => group.describe_as_classic(),
         }
     }

@@ -1,5 +1,6 @@
 //! A group's requests, replies and settings, independent of the wire format.
 
+use super::settings::GroupTuning;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -21,6 +22,14 @@ pub struct GroupConfig {
     pub consumer_session_timeout_ms: i32,
     /// `group.consumer.heartbeat.interval.ms`.
     pub consumer_heartbeat_interval_ms: i32,
+    pub tuning: GroupTuning,
+}
+
+impl GroupConfig {
+    /// `group.consumer.max.size`.
+    pub fn consumer_max_size(&self) -> usize {
+        self.tuning.consumer_max_size.unwrap_or(self.max_size)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

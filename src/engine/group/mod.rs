@@ -53,7 +53,7 @@ pub use messages::{
 pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
 pub use roster::Member;
 pub use row::{GroupRow, RowState};
-pub use settings::{GroupOverrides, GroupSettings, OffsetReset};
+pub use settings::{Bound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset};
 
 use deadlines::Deadlines;
 use roster::{MemberSet, Roster};

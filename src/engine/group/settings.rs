@@ -23,6 +23,54 @@ pub struct GroupSettings {
     pub delivery_limit: i16,
     /// The most records between a partition's start offset and its last record in flight.
     pub max_record_locks: i32,
+    pub may_renew: bool,
+}
+
+/// The broker's defaults and limits for groups of the newer types. Where one is `None`, that of other groups applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GroupTuning {
+    pub consumer_max_size: Option<usize>,
+    pub share_max_size: Option<usize>,
+    pub share_session_timeout_ms: Option<i32>,
+    pub share_heartbeat_interval_ms: Option<i32>,
+    pub lock_duration_ms: i32,
+    pub delivery_limit: i16,
+    pub max_record_locks: i32,
+    /// In all share groups together.
+    pub max_share_sessions: usize,
+    pub bounds: [Bound; 7],
+}
+
+/// Narrows what a group's config may be set to. A value that is stored already stays in effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Bound {
+    pub key: &'static str,
+    pub min: i32,
+    pub max: i32,
+}
+
+impl GroupTuning {
+    /// Kafka's defaults, without its bounds.
+    pub const DEFAULT: Self = Self {
+        consumer_max_size: None,
+        share_max_size: None,
+        share_session_timeout_ms: None,
+        share_heartbeat_interval_ms: None,
+        lock_duration_ms: 30_000,
+        delivery_limit: 5,
+        max_record_locks: 2_000,
+        max_share_sessions: 2_000,
+        bounds: [Bound { key: "", min: 0, max: 0 }; 7],
+    };
+
+    fn check(&self, name: &str, value: &str) -> Result<(), String> {
+        match self.bounds.iter().find(|bound| bound.key == name) {
+            Some(Bound { min, max, .. }) if within(value, *min..=*max).is_none() => {
+                Err(format!("Invalid value {value} for {name}. This broker's settings allow {min} to {max}."))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
 }
 
 /// Where a share group starts in a partition that it has not read before.
@@ -67,11 +115,24 @@ macro_rules! number {
     };
 }
 
-const KEYS: [Key; 9] = [
+/// Partitions are assigned with each change, so no interval between assignments is needed.
+const fn assignment_interval(name: &'static str) -> Key {
+    Key {
+        name,
+        kind: ConfigType::Int,
+        doc: "No effect: partitions are assigned at once. From 0 ms, or -1.",
+        set: |_, text| within(text, -1..=i32::MAX).map(drop),
+        default: |_| "0".to_owned(),
+    }
+}
+
+const KEYS: [Key; 12] = [
+    assignment_interval("consumer.assignment.interval.ms"),
     number!("consumer.heartbeat.interval.ms" => consumer_heartbeat_interval_ms in HEARTBEAT_MS;
         "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms."),
     number!("consumer.session.timeout.ms" => consumer_session_timeout_ms in SESSION_MS;
         "How long a member with group.protocol=consumer may be silent, from 1000 to 3600000 ms."),
+    assignment_interval("share.assignment.interval.ms"),
     Key {
         name: "share.auto.offset.reset",
         kind: ConfigType::String,
@@ -94,6 +155,13 @@ const KEYS: [Key; 9] = [
         "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 records."),
     number!("share.record.lock.duration.ms" => lock_duration_ms in SESSION_MS;
         "How long a member has to acknowledge a record, from 1000 to 3600000 ms."),
+    Key {
+        name: "share.renew.acknowledge.enable",
+        kind: ConfigType::Boolean,
+        doc: "Whether a member may renew its lock on a record: true or false.",
+        set: |all, text| text.to_lowercase().parse().ok().map(|may_renew| all.may_renew = may_renew),
+        default: |all| all.may_renew.to_string(),
+    },
     number!("share.session.timeout.ms" => share_session_timeout_ms in SESSION_MS;
         "How long a member of a share group may be silent, from 1000 to 3600000 ms."),
 ];
@@ -101,16 +169,20 @@ const KEYS: [Key; 9] = [
 impl GroupSettings {
     /// Returns the values of a group without configs.
     pub fn defaults(broker: &GroupConfig) -> Self {
+        let tuning = &broker.tuning;
         Self {
             consumer_session_timeout_ms: broker.consumer_session_timeout_ms,
             consumer_heartbeat_interval_ms: broker.consumer_heartbeat_interval_ms,
-            share_session_timeout_ms: broker.consumer_session_timeout_ms,
-            share_heartbeat_interval_ms: broker.consumer_heartbeat_interval_ms,
+            share_session_timeout_ms: tuning.share_session_timeout_ms.unwrap_or(broker.consumer_session_timeout_ms),
+            share_heartbeat_interval_ms: tuning
+                .share_heartbeat_interval_ms
+                .unwrap_or(broker.consumer_heartbeat_interval_ms),
             offset_reset: OffsetReset::Latest,
             isolation: Isolation::ReadUncommitted,
-            lock_duration_ms: 30_000,
-            delivery_limit: 5,
-            max_record_locks: 2_000,
+            lock_duration_ms: tuning.lock_duration_ms,
+            delivery_limit: tuning.delivery_limit,
+            max_record_locks: tuning.max_record_locks,
+            may_renew: true,
         }
     }
 }
@@ -137,6 +209,7 @@ impl GroupOverrides {
                 (_, AlterOp::Delete) => configs.remove(&name),
                 (None, _) => return Err(invalid(format!("Unknown group config name: {name:.64}"))),
                 (Some(key), AlterOp::Set(value)) if accepts(key, value.trim()) => {
+                    broker.tuning.check(&name, value.trim()).map_err(invalid)?;
                     configs.insert(name, value.trim().to_owned())
                 }
                 (Some(key), AlterOp::Set(value)) => {

@@ -1,6 +1,7 @@
 //! File names, segment rolling and the placement of index entries.
 
 use crate::engine::batch::Header;
+use crate::engine::catalog::LogSettings;
 use crate::engine::log::index::{OffsetEntry, TimeEntry};
 use crate::engine::{Offset, PartitionId};
 
@@ -21,6 +22,17 @@ pub struct SegmentSettings {
     pub index_interval_bytes: u32,
     /// The segment rolls before a batch that is more than this much newer than its first batch.
     pub segment_ms: i64,
+}
+
+impl SegmentSettings {
+    pub fn of(settings: &LogSettings, segment_ms: i64) -> Self {
+        Self {
+            segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(1 << 30),
+            segment_index_bytes: u32::try_from(settings.segment_index_bytes).unwrap_or(10 << 20),
+            index_interval_bytes: u32::try_from(settings.index_interval_bytes).unwrap_or(4096),
+            segment_ms,
+        }
+    }
 }
 
 /// The kinds of files that are named by an offset.

@@ -29,7 +29,7 @@ pub struct QuotaChange {
 
 impl QuotaChange {
     /// Returns whom the entry is for, or `None` for an address, which never has a quota.
-    pub(in crate::engine) fn entity(&self) -> Result<Option<Entity>, QuotaError> {
+    pub fn entity(&self) -> Result<Option<Entity>, QuotaError> {
         let parts: SortedMap<&str, Option<&str>> =
             self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect();
         let is_address = parts.keys().eq([&IP]);
@@ -49,7 +49,7 @@ impl QuotaChange {
     }
 
     /// Applies all operations or none. Removing a quota that is not set succeeds, whatever its key.
-    pub(in crate::engine) fn applied_to(&self, mut rates: Rates, is_address: bool) -> Result<Rates, QuotaError> {
+    pub fn applied_to(&self, mut rates: Rates, is_address: bool) -> Result<Rates, QuotaError> {
         let mut keys = SortedSet::new();
         for (key, value) in &self.operations {
             if !keys.insert(key) {

@@ -35,8 +35,8 @@ pub(super) fn live() -> FullResponse {
 /// Returns 200 if clients can be served and 503 otherwise, with one line for each reason or warning.
 pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
     let readiness = match state {
-        State::Running(ops) => ops.broker.readiness(),
-        State::Waiting { member: Some(membership), .. } => membership.readiness(),
+        State::Running(ops) => ops.readiness(),
+        State::Waiting { member: Some((membership, keys)), .. } => membership.readiness().with_warning(keys.problem()),
         State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
     };
     let readiness = readiness.redacted_for(caller);
@@ -53,7 +53,7 @@ pub(super) async fn scrape(state: &State) -> FullResponse {
             ops.broker.metrics().render()
         }
         State::Waiting { metrics, member, .. } => {
-            member.iter().for_each(|membership| membership.set_gauges(metrics));
+            member.iter().for_each(|(membership, _)| membership.set_gauges(metrics));
             metrics.render()
         }
     };

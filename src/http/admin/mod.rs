@@ -27,6 +27,7 @@ use tokio::sync::watch;
 
 use super::connections::{self, Listening, Remote};
 use super::response::FullResponse;
+use crate::auth::KeyStatus;
 use crate::metrics::Metrics;
 use crate::runtime::cluster::Membership;
 pub(crate) use gate::Gate;
@@ -47,7 +48,7 @@ pub(crate) enum State {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,
         /// A follower is ready if it can pass its clients on.
-        member: Option<Arc<Membership>>,
+        member: Option<(Arc<Membership>, KeyStatus)>,
     },
 }
 

@@ -7,12 +7,14 @@ use parking_lot::Mutex;
 use super::State;
 use super::lags::EndsCache;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
+use crate::auth::KeyStatus;
 use crate::config::{Config, ListenerName};
 use crate::engine::access::Operation;
 use crate::engine::{Offset, PartitionId, SortedMap};
 use crate::http::v1::ListenerView;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
+use crate::runtime::readiness::Readiness;
 use crate::telemetry::Traces;
 
 pub(super) const ROUTES: &[Route] =
@@ -39,6 +41,7 @@ pub(crate) struct Ops {
     pub(super) ends_cache: EndsCache,
     /// The transactions that the console displays, or `None` if it is off.
     pub(crate) history: Option<Arc<History>>,
+    pub(crate) token_keys: KeyStatus,
 }
 
 impl Ops {
@@ -50,8 +53,12 @@ impl Ops {
         history: Option<Arc<History>>,
     ) -> Self {
         let started_wall_ms = broker.clock().now().wall_ms;
-        let (last_high_watermarks, ends_cache) = Default::default();
-        Self { broker, config, bound, traces, started_wall_ms, last_high_watermarks, ends_cache, history }
+        let (last_high_watermarks, ends_cache, token_keys) = Default::default();
+        Self { broker, config, bound, traces, started_wall_ms, last_high_watermarks, ends_cache, history, token_keys }
+    }
+
+    pub(crate) fn readiness(&self) -> Readiness {
+        self.broker.readiness().with_warning(self.token_keys.problem())
     }
 
     pub(crate) fn listeners(&self) -> Vec<ListenerView> {

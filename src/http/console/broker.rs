@@ -44,7 +44,7 @@ fn back_ends(leadership: &Leadership) -> Value {
 impl Console {
     async fn get_broker(&self, caller: &Caller) -> ApiResult {
         let (config, identity) = (&self.ops.config, self.broker.identity());
-        let readiness = self.broker.readiness().redacted_for(Some(caller));
+        let readiness = self.ops.readiness().redacted_for(Some(caller));
         let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
         let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
         let counts = if caller.is_unrestricted() { self.totals().await? } else { self.visible_totals(caller).await? };

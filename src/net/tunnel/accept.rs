@@ -111,7 +111,7 @@ impl TunnelPort {
         let needs_permit = matches!(hello, Hello::Kafka { .. });
         let _permit = tokio::select! {
             permit = self.net.connection_permit(&member.listener), if needs_permit => permit,
-            () = std::future::ready(()), if !needs_permit => None,
+            () = std::future::ready(()), if !needs_permit => [None, None],
             _ = &mut slot.displaced => return,
         };
         drop(slot);

@@ -111,6 +111,23 @@ impl Meta {
         };
         Ok((meta, boot, wal))
     }
+
+    /// Makes every leader epoch up to `highest` count as one of this directory's, for logs that another broker has written.
+    pub fn adopt_epochs(&mut self, highest: i32) -> Result<(), StoreError> {
+        let (db, mut checksum) = (&self.db, self.checksum);
+        let adopted = db.unchecked_transaction().and_then(|transaction| {
+            checksum.change_tables(db, &["boot", "start"], || {
+                // Without ranges, the next startup takes all numbers up to the incarnation for used.
+                db.execute("DELETE FROM start", [])?;
+                db.execute("UPDATE boot SET incarnation = max(incarnation, ?1)", [highest])?;
+                db.execute_batch("UPDATE birth SET incarnation = (SELECT incarnation FROM boot)")
+            })?;
+            checksum.store(db).and_then(|()| transaction.commit())
+        });
+        adopted.map_err(|error| write_error(&*self.disk, "adopt the leader epochs", &error))?;
+        self.checksum = checksum;
+        Ok(())
+    }
 }
 
 /// Whether the directory holds nothing that a broker could have used.

@@ -154,6 +154,7 @@ fn settings() -> crate::engine::group::GroupConfig {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 1,
+        tuning: crate::engine::group::GroupTuning::DEFAULT,
     }
 }
 

@@ -1,6 +1,7 @@
 //! TLS, SASL, ACLs and limits.
 
 mod admission;
+mod certificates;
 mod commands;
 mod http;
 mod id_limits;

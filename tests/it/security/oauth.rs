@@ -2,22 +2,26 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests play the issuer, who has files and a clock")]
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use kafka_protocol::messages::SaslAuthenticateRequest;
 use oncelog::auth::tls::Acceptor;
 use oncelog::config::Tls;
 use parking_lot::Mutex;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::sasl::{NO_TIMEOUT, assert_closed, await_log, broker, is_served};
 use super::tls::Certs;
 use crate::process::child::{Server, eventually};
+use crate::process::serve_among;
+use crate::raw::http;
 use crate::sign_in::SignIn;
 
 const BEARER: &str = "OAUTHBEARER";
@@ -54,8 +58,16 @@ fn trusting(jwks: &str, more: &[&str]) -> Server {
     broker(&[&[NO_TIMEOUT, &jwks, "sasl.oauth.issuer=idp", "sasl.oauth.audience=kafka"], more].concat())
 }
 
+/// Returns `None` if the broker closes the connection without a verdict, after which clients try again.
+fn verdict(server: &Server, token: &str) -> Option<bool> {
+    let mut client = server.connect();
+    client.sasl_handshake(1, BEARER);
+    let request = SaslAuthenticateRequest::default().with_auth_bytes(oncelog::auth::oauth::message(token).into());
+    client.try_call(2, &request).ok().map(|answer| answer.error_code == 0 && answer.auth_bytes.is_empty())
+}
+
 fn accepts(server: &Server, id: u8) -> bool {
-    server.connect().sign_in(BEARER, "", &token(id, &[])).error_code == 0
+    verdict(server, &token(id, &[])) == Some(true)
 }
 
 #[test]
@@ -124,12 +136,73 @@ fn keys_from_a_url_survive_outages_and_follow_rotation() {
     let with = |certs: &Certs| trusting(&url, &[&format!("sasl.oauth.ca_file={}", certs.file("ca.crt").display())]);
     let server = with(&certs);
     await_log(&server, "the server answered 503");
-    assert!(!accepts(&server, 1));
+    let readiness = || http::request(server.admin().parse().unwrap(), "GET /readyz", &["Host: localhost"], "").bytes();
+    let is_waiting = || String::from_utf8(readiness()).unwrap().contains("not ready for token logins");
+    for without_keys in [(503, jwks(1)), (200, "{\"keys\":[]}".to_owned()), (302, String::new())] {
+        *answer.lock() = without_keys;
+        assert!(verdict(&server, &token(1, &[])).is_none() && is_waiting());
+    }
     *answer.lock() = (200, jwks(1));
-    assert!(accepts(&server, 1));
+    assert!(accepts(&server, 1) && !is_waiting());
     *answer.lock() = (200, "<html>".to_owned());
-    assert!(!accepts(&server, 2) && accepts(&server, 1));
+    assert!(verdict(&server, &token(2, &[])).is_none() && accepts(&server, 1), "a new key may be in the unread set");
     *answer.lock() = (200, jwks(2));
-    assert!(accepts(&server, 2) && !accepts(&server, 1));
+    assert!(accepts(&server, 2) && verdict(&server, &token(1, &[])) == Some(false));
     assert!(!accepts(&with(&Certs::new()), 2), "a provider with a certificate of another CA is not believed");
+}
+
+#[test]
+fn without_an_audience_only_tokens_without_one_are_accepted() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, jwks(1)).unwrap();
+    let server = broker(&[&format!("sasl.oauth.jwks={}", file.path().display()), "sasl.oauth.issuer=idp"]);
+    await_log(&server, "sasl.oauth.audience is not set");
+    for (changes, is_accepted) in [
+        (vec![("aud", Value::Null)], true),
+        (vec![("aud", Value::Null), ("iss", json!("other"))], false),
+        (vec![("aud", json!("web"))], false),
+        (vec![], false),
+    ] {
+        assert_eq!(verdict(&server, &token(1, &changes)), Some(is_accepted), "{changes:?}");
+    }
+}
+
+/// Leads every tunnel to `provider`, and notes what it was asked for.
+async fn proxy(listener: TcpListener, provider: SocketAddr, asked: Arc<Mutex<String>>) {
+    while let Ok((socket, _)) = listener.accept().await {
+        let (mut client, mut head) = (BufReader::new(socket), String::new());
+        while client.read_line(&mut head).await.unwrap() > 2 {}
+        *asked.lock() = head;
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+        drop(tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(provider).await.unwrap()).await);
+    }
+}
+
+#[test]
+fn keys_come_through_the_proxy_unless_their_host_is_exempt() {
+    let (dir, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
+    // This address leads to loopback, but is not exempt as 127.0.0.1 is.
+    let host = "0.0.0.0";
+    oncelog::auth::dev_certs::ensure(dir.path(), &[host.to_owned()]).unwrap();
+    let [keys, tunnels] = [(); 2].map(|()| runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap());
+    let (provider, through) = (keys.local_addr().unwrap(), format!("http://{}", tunnels.local_addr().unwrap()));
+    let asked = Arc::new(Mutex::new(String::new()));
+    runtime.spawn(provide(
+        keys,
+        Acceptor::open("idp", Tls::dev(dir.path())).unwrap(),
+        Arc::new(Mutex::new((200, jwks(1)))),
+    ));
+    runtime.spawn(proxy(tunnels, provider, Arc::clone(&asked)));
+    let jwks = format!("sasl.oauth.jwks=https://{host}:{}/keys", provider.port());
+    let ca = format!("sasl.oauth.ca_file={}", dir.path().join("certs/ca.crt").display());
+    let settings = ["listeners.external.protocol=SASL_PLAINTEXT", "sasl.oauth.audience=kafka", &jwks, &ca];
+    for (variables, is_proxied) in [
+        (vec![("HTTPS_PROXY", through.as_str())], true),
+        (vec![("https_proxy", &through), ("NO_PROXY", "example.com")], true),
+        (vec![("HTTPS_PROXY", &through), ("no_proxy", "example.com,0.0.0.0")], false),
+    ] {
+        let unset = ["HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"].map(|name| (name, ""));
+        assert!(accepts(&serve_among(&settings, &[&unset[..], &variables].concat()), 1));
+        assert_eq!(std::mem::take(&mut *asked.lock()).starts_with("CONNECT 0.0.0.0:"), is_proxied, "{variables:?}");
+    }
 }

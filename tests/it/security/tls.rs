@@ -155,7 +155,7 @@ fn unusable_files_leave_the_old_certificate_in_use() {
     for (file, content, words) in [
         ("server.crt", &new[..200], "does not hold complete certificates"),
         ("server.crt", &new[..], "the key does not belong to the first certificate"),
-        ("server.key", "", "does not hold an unencrypted private key"),
+        ("server.key", "", "does not hold a private key"),
     ] {
         fs::write(certs.file(file), content).unwrap();
         await_log(&server, words);

@@ -83,7 +83,8 @@ fn counts() {
     assert_eq!(
         message,
         "Unable to replicate the partition 3 time(s): The target replication factor of 3 cannot be reached because \
-         only 1 broker(s) are registered.",
+         only 1 broker(s) are registered. With topics.accept_replication_factor = true, the broker creates such a topic \
+         with one replica.",
         "M-224"
     );
     let clamping = Defaults { replication: Replication::Clamp, ..defaults() };

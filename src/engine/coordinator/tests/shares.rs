@@ -17,6 +17,7 @@ const BROKER: GroupConfig = GroupConfig {
     max_size: 1,
     consumer_session_timeout_ms: 45_000,
     consumer_heartbeat_interval_ms: 5_000,
+    tuning: crate::engine::group::GroupTuning::DEFAULT,
 };
 const PART: PartitionId = PartitionId(1);
 

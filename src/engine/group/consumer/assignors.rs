@@ -12,9 +12,10 @@ use crate::engine::{PartitionId, SortedMap, SortedSet};
 /// coordinator spends on thousands of different subscriptions. The assignment is complete even if it runs out.
 const BALANCING_BUDGET: usize = 2_000_000;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Assignor {
     /// Evens out the members' numbers of partitions, and moves as few as it can.
+    #[default]
     Uniform,
     /// Cuts each topic into ranges, so that a member gets the same partition numbers of topics of equal size.
     Range,

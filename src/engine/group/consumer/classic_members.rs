@@ -130,7 +130,7 @@ impl Draft<'_> {
             subscription.filter(|_| join.protocol_type == CONSUMER).ok_or(Refusal::InconsistentGroupProtocol)?;
         let known = self.group.continued_by(join, &subscription).map(Option::<&_>::cloned);
         let continued = known.as_ref().ok().and_then(Option::as_ref).map(|member| &member.id);
-        if continued.is_none() && self.group.members.len() >= config.max_size {
+        if continued.is_none() && self.group.members.len() >= config.consumer_max_size() {
             return Err(Refusal::GroupMaxSizeReached);
         }
         if !self.group.shares_protocol(join, continued) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::member::{ConsumerMember, by_topic};
-use super::{Assignor, ConsumerGroup, TopicParts};
+use super::{Assignor, ConsumerGroup, ConsumerPolicy, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::describe::are_frequent;
 use crate::engine::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
@@ -58,7 +58,7 @@ impl ConsumerGroup {
         }
     }
 
-    pub fn describe(&self, catalog: &Catalog) -> ConsumerDescription {
+    pub fn describe(&self, catalog: &Catalog, policy: ConsumerPolicy) -> ConsumerDescription {
         let describe = |member: &Arc<ConsumerMember>| ConsumerMemberDescription {
             member: member.id.clone(),
             instance: member.instance.clone(),
@@ -73,11 +73,11 @@ impl ConsumerGroup {
             protocol: if member.is_classic() { GroupType::Classic } else { GroupType::Consumer },
         };
         let members = self.members.values().map(describe).collect();
-        ConsumerDescription { state: self.state_name(), epoch: self.epoch, assignor: self.assignor(), members }
+        ConsumerDescription { state: self.state_name(), epoch: self.epoch, assignor: self.assignor(policy), members }
     }
 
     /// Describes it in the terms of a classic group, with the assignor as its protocol.
-    pub fn describe_as_classic(&self, catalog: &Catalog) -> GroupDescription {
+    pub fn describe_as_classic(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
         let describe = |member: &Arc<ConsumerMember>| MemberDescription {
             member: member.id.clone(),
             instance: member.instance.clone(),
@@ -89,7 +89,7 @@ impl ConsumerGroup {
         GroupDescription {
             state: self.state_name(),
             protocol_type: CONSUMER.to_owned(),
-            protocol: self.assignor().name().to_owned(),
+            protocol: self.assignor(policy).name().to_owned(),
             members: self.members.values().map(describe).collect(),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
-use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
+use super::{Assignor, ConsumerGroup, ConsumerPolicy, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
 use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
@@ -95,7 +95,7 @@ impl From<Refusal> for HeartbeatError {
 
 impl HeartbeatRequest {
     /// Checks what needs no group (G-512).
-    fn check(&self) -> Result<(), HeartbeatError> {
+    fn check(&self, policy: ConsumerPolicy) -> Result<(), HeartbeatError> {
         let joins = self.epoch == JOIN;
         let faults = [
             (self.member.is_empty(), "The member id is empty."),
@@ -111,8 +111,9 @@ impl HeartbeatRequest {
         if let Some((_, fault)) = faults.into_iter().find(|(applies, _)| *applies) {
             return Err(HeartbeatError::new(Refusal::InvalidRequest, fault));
         }
-        if self.assignor.as_deref().is_some_and(|name| Assignor::named(name).is_none()) {
-            return Err(HeartbeatError::new(Refusal::UnsupportedAssignor, "The assignors are uniform and range."));
+        if self.assignor.as_deref().is_some_and(|name| !Assignor::named(name).is_some_and(|it| policy.offers(it))) {
+            let offered = if policy.has_no_other_assignor { policy.assignor.name() } else { "uniform and range" };
+            return Err(HeartbeatError::new(Refusal::UnsupportedAssignor, format!("The assignors are {offered}.")));
         }
         Ok(())
     }
@@ -138,7 +139,7 @@ impl ConsumerGroup {
         config: &GroupConfig,
         context: StepContext<'_>,
     ) -> (HeartbeatOutcome, Option<ConsumerStep>) {
-        let draft = request.check().and_then(|()| match (group, request.epoch) {
+        let draft = request.check(context.policy).and_then(|()| match (group, request.epoch) {
             (Some(AnyGroup::Consumer(group)), _) => Ok(group.draft(context)),
             (Some(AnyGroup::Classic(group)), JOIN) => Draft::upgrading(group, config, context),
             (None, JOIN) => Ok(Self::new(FIRST_EPOCH, context.now).draft(context)),
@@ -222,8 +223,9 @@ impl Draft<'_> {
             return Ok(self.group.take(&holder.id));
         }
         let known = self.group.members.get(&request.member).cloned();
-        if known.is_none() && self.group.members.len() >= config.max_size {
-            let message = format!("The group has {} members, which is groups.max_size.", config.max_size);
+        if known.is_none() && self.group.members.len() >= config.consumer_max_size() {
+            let message =
+                format!("The group has {} members, which is groups.consumer_max_size.", config.consumer_max_size());
             return Err(HeartbeatError::new(Refusal::GroupMaxSizeReached, message));
         }
         Ok(known)

@@ -134,7 +134,7 @@ impl Draft<'_> {
     /// Ends a step that may have removed members. A group that becomes classic keeps its epoch, because its members
     /// have that as their generation.
     pub(super) fn finish_removals(mut self) -> ConsumerStep {
-        if !self.departures.is_empty() && !self.group.can_downgrade() {
+        if !self.departures.is_empty() && !self.group.can_downgrade(self.context.policy) {
             self.raise_epoch_within_memory();
         }
         self.finish()

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::liveness::Presence;
 use super::member::{ConsumerMember, MemberProtocol, Subscribed};
-use super::{ConsumerGroup, Draft, HeartbeatError, StepContext, embedded};
+use super::{ConsumerGroup, ConsumerPolicy, Draft, HeartbeatError, Migration, StepContext, embedded};
 use crate::engine::group::roster::Members;
 use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
 use crate::engine::{Now, PartitionId, Refusal, SortedSet};
@@ -26,8 +26,11 @@ impl<'a> Draft<'a> {
         if !classic.is_empty() && classic.protocol_type() != CONSUMER {
             return Err(refused("they are not consumers"));
         }
-        if classic.roster.len() > config.max_size {
-            return Err(refused("there are more than groups.max_size"));
+        if !classic.is_empty() && !context.policy.allows(Migration::Upgrade) {
+            return Err(refused("groups.consumer_migration_policy forbids it"));
+        }
+        if classic.roster.len() > config.consumer_max_size() {
+            return Err(refused("there are more than groups.consumer_max_size"));
         }
         let members = converted(classic, context).ok_or_else(|| refused("they use a custom assignor or format"))?;
         let mut draft = ConsumerGroup::new(classic.generation.max(1), context.now).draft(context);
@@ -76,13 +79,15 @@ fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMe
 impl ConsumerGroup {
     /// Whether only classic members are left, and all have the group epoch. A classic group has one generation, so a
     /// member with an older epoch would be fenced and could not commit what it has processed.
-    pub(super) fn can_downgrade(&self) -> bool {
-        !self.is_empty() && self.members.values().all(|member| member.is_classic() && member.epoch == self.epoch)
+    pub(super) fn can_downgrade(&self, policy: ConsumerPolicy) -> bool {
+        policy.allows(Migration::Downgrade)
+            && !self.is_empty()
+            && self.members.values().all(|member| member.is_classic() && member.epoch == self.epoch)
     }
 
     /// Returns the classic group that this one becomes, if it can. That group begins with a rebalance.
     pub(super) fn downgraded(&self, context: StepContext<'_>) -> Option<Group> {
-        let leader = self.members.keys().next().filter(|_| self.can_downgrade())?.clone();
+        let leader = self.members.keys().next().filter(|_| self.can_downgrade(context.policy))?.clone();
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
             (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };

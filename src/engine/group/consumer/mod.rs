@@ -84,7 +84,37 @@ pub struct StepContext<'a> {
     pub catalog: &'a Catalog,
     /// A number that changes whenever topics or ACLs do.
     pub revision: u64,
+    pub policy: ConsumerPolicy,
     pub now: Now,
+}
+
+/// What the broker's settings allow all groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ConsumerPolicy {
+    /// It is used unless more members ask for another.
+    pub assignor: Assignor,
+    pub has_no_other_assignor: bool,
+    pub migration: Migration,
+}
+
+/// Whether a group with members may change to the consumer protocol, and back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Migration {
+    #[default]
+    Bidirectional,
+    Upgrade,
+    Downgrade,
+    Disabled,
+}
+
+impl ConsumerPolicy {
+    fn offers(self, assignor: Assignor) -> bool {
+        assignor == self.assignor || !self.has_no_other_assignor
+    }
+
+    fn allows(self, direction: Migration) -> bool {
+        [Migration::Bidirectional, direction].contains(&self.migration)
+    }
 }
 
 /// The result of one request or timer. The caller must store what differs in `next` before it sends a reply.

@@ -1,15 +1,16 @@
 //! Computes the targets, and moves a member toward its own (G-521 to G-533).
 
 use super::member::{ConsumerMember, Held};
-use super::{Assignor, ConsumerGroup, Draft};
+use super::{Assignor, ConsumerGroup, ConsumerPolicy, Draft};
 use crate::engine::{MemberId, PartitionId, SortedSet, sort_by_key};
 use crate::known_bugs::{Bug, is_in};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
-    pub(super) fn assignor(&self) -> Assignor {
+    pub(super) fn assignor(&self, policy: ConsumerPolicy) -> Assignor {
         let votes = |assignor| self.members.values().filter(|member| member.vote() == Some(assignor)).count();
-        if votes(Assignor::Range) > votes(Assignor::Uniform) { Assignor::Range } else { Assignor::Uniform }
+        let wins = |other: &Assignor| policy.offers(*other) && votes(*other) > votes(policy.assignor);
+        [Assignor::Uniform, Assignor::Range].into_iter().find(wins).unwrap_or(policy.assignor)
     }
 
     /// Returns the partitions of the member's target that it lacks and that no other member holds.
@@ -74,7 +75,7 @@ impl Draft<'_> {
         let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
         // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
         sort_by_key(&mut members, |member| (member.instance.is_none(), member.instance.as_ref()));
-        let targets = self.group.assignor().assign(&members, self.context.catalog);
+        let targets = self.group.assignor(self.context.policy).assign(&members, self.context.catalog);
         self.group.assigned_at = Some(self.context.revision);
         let mut changed = false;
         for (member, target) in members.into_iter().zip(targets).filter(|(member, target)| member.target != *target) {

@@ -320,6 +320,7 @@ impl Window {
                         counted(&mut tally.exhausted, &run, finished(&run))
                     }
                     Verdict::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
+                    Verdict::Renew if !settings.may_renew => return Err(Refusal::InvalidRecordState),
                     Verdict::Renew => RecordState::Acquired { deliveries, member: holder.clone(), until_mono_ms },
                 };
                 self.runs.insert(run.start, next);

@@ -28,6 +28,7 @@ fn settings() -> GroupConfig {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 100,
+        tuning: crate::engine::group::GroupTuning::DEFAULT,
     }
 }
 

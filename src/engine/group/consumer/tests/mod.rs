@@ -30,6 +30,7 @@ const CONFIG: GroupConfig = GroupConfig {
     max_size: 8,
     consumer_session_timeout_ms: SESSION_MS,
     consumer_heartbeat_interval_ms: 5_000,
+    tuning: crate::engine::group::GroupTuning::DEFAULT,
 };
 
 /// A SplitMix64 generator, so that a seed determines the whole history.

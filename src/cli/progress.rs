@@ -3,9 +3,7 @@
 use std::cell::Cell;
 use std::io::{self, IsTerminal, Write};
 
-use crate::cli::size;
 use crate::clock::Clock;
-use crate::store::cluster::Progress;
 
 const LINE_MS: i64 = 1_000;
 const BAR_MS: i64 = 100;
@@ -25,13 +23,16 @@ impl Display {
         Self { clock, is_terminal: io::stderr().is_terminal(), shown: Cell::default(), has_open_line: Cell::new(false) }
     }
 
-    pub(super) fn show(&self, progress: Progress<'_>) {
-        let (text, is_bar, is_last) = match progress {
-            Progress::Stage(text) => (text.to_owned(), false, false),
-            Progress::Bytes { doing, done, total } => {
-                (share(doing, (done, total), self.is_terminal), self.is_terminal, done == total)
-            }
-        };
+    pub(super) fn stage(&self, text: &str) {
+        self.show(text, false, false);
+    }
+
+    /// `whole` describes the total.
+    pub(super) fn share(&self, doing: &str, (done, total): (u64, u64), whole: &str) {
+        self.show(&share(doing, (done, total), whole, self.is_terminal), self.is_terminal, done == total);
+    }
+
+    fn show(&self, text: &str, is_bar: bool, is_last: bool) {
         let (stage, (before, mono_ms)) = (text.split(':').next().unwrap_or_default().to_owned(), self.shown.take());
         let is_new = stage != before;
         let is_due = is_new || is_last || self.clock.mono_ms() >= mono_ms + if is_bar { BAR_MS } else { LINE_MS };
@@ -54,11 +55,11 @@ impl Drop for Display {
     }
 }
 
-fn share(doing: &str, (done, total): (u64, u64), with_bar: bool) -> String {
-    let of = |whole: u64| done.saturating_mul(whole).checked_div(total).unwrap_or(whole);
+fn share(doing: &str, (done, total): (u64, u64), whole: &str, with_bar: bool) -> String {
+    let of = |full: u64| done.saturating_mul(full).checked_div(total).unwrap_or(full);
     let cells = || (0..BAR_WIDTH).map(|cell| if cell < of(BAR_WIDTH) { '#' } else { '-' }).collect::<String>();
     let bar = if with_bar { format!("[{}] ", cells()) } else { String::new() };
-    format!("{doing}: {bar}{} % of {}", of(100), size::decimal(total))
+    format!("{doing}: {bar}{} % of {whole}", of(100))
 }
 
 #[cfg(test)]
@@ -67,8 +68,8 @@ mod tests {
 
     #[test]
     fn a_share_is_shown_with_and_without_a_bar() {
-        assert_eq!(share("uploading", (500, 2_000), false), "uploading: 25 % of 2.0 kB");
-        assert_eq!(share("uploading", (0, 0), false), "uploading: 100 % of 0 bytes");
-        assert_eq!(share("up", (1, 3), true), "up: [##########--------------------] 33 % of 3 bytes");
+        assert_eq!(share("uploading", (500, 2_000), "2.0 kB", false), "uploading: 25 % of 2.0 kB");
+        assert_eq!(share("uploading", (0, 0), "0 bytes", false), "uploading: 100 % of 0 bytes");
+        assert_eq!(share("up", (1, 3), "3 bytes", true), "up: [##########--------------------] 33 % of 3 bytes");
     }
 }

@@ -1,0 +1,69 @@
+"""Apache Kafka as the source of an import, and the command that copies it."""
+
+import os
+import socket
+import subprocess
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+import launch
+from frameworks.broker import Broker
+from frameworks.process import Process
+from frameworks.scenarios import WAIT_S, WORK, until
+from members import Cluster
+
+PORT = int(os.environ["KAFKA_PORT"])
+ADDRESS = f"127.0.0.1:{PORT}"
+PROGRAM = os.environ["BROKER_BIN"]
+# A broker or a command would take the variables of this suite for settings.
+ENVIRONMENT = launch.ENVIRONMENT
+
+
+@contextmanager
+def kafka(name, setup="plain", **client):
+    """Yields a fresh Kafka with its own defaults for transactions."""
+    script = Path(__file__).parents[1] / "lib/kafka"
+    variables = {"SETUP": setup, "UNPROXIED": "1", "TRANSACTION_VERSION": "2"}
+    process = Process(f"{name}-kafka", [script, str(PORT), WORK / f"{name}-kafka"], variables)
+
+    def listens():
+        process.check_alive()
+        with suppress(OSError), socket.create_connection(("127.0.0.1", PORT)):
+            return True
+
+    source = Broker.__new__(Broker)
+    source._servers = SimpleNamespace(
+        address=ADDRESS, start=lambda: until("Kafka listens", listens), check_alive=process.check_alive
+    )
+    source._client = {"bootstrap.servers": ADDRESS, "log_level": 0, **client}
+    try:
+        process.start()
+        source.start()
+        yield source
+    finally:
+        process.end()
+
+
+def serving(directory):
+    """A broker on the directory that an import has filled, or three that have adopted it."""
+    broker = Broker.__new__(Broker)
+    if os.environ["BROKERS"] == "1":
+        broker._servers = launch.Broker([PROGRAM], directory, WORK / f"{directory.name}.log")
+    else:
+        broker._servers = Cluster(PROGRAM, directory)
+        adopt = [PROGRAM, "cluster", "adopt", directory, "--data-dir", f"{directory}-adopting"]
+        subprocess.run(adopt, env=broker._servers.members[0].environment, check=True, timeout=WAIT_S)
+    broker._client = {"bootstrap.servers": broker.address, "log_level": 0}
+    broker.start()
+    return broker
+
+
+def import_command(directory, *flags, address=ADDRESS):
+    return [PROGRAM, "import", directory, "--from", address, *flags]
+
+
+def run_import(directory, *flags, address=ADDRESS, password=None):
+    environment = {**ENVIRONMENT, **({"ONCELOG_CLIENT_PASSWORD": password} if password else {})}
+    command = import_command(directory, *flags, address=address)
+    return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=WAIT_S, check=False)

@@ -1,0 +1,163 @@
+//! The end of an import. Logs, offsets and transactional ids fit together only if nobody changes them, so it names
+//! the clients that still do instead of finishing.
+
+use std::time::Duration;
+
+use super::failure::Failure;
+use super::passes::{Copier, Depth};
+use super::state::{self, State, listed};
+use super::target::end_of;
+use crate::cli::size;
+use crate::client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
+use crate::config::Config;
+use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use crate::engine::{SortedMap, SortedSet};
+
+/// How long nothing may change.
+const QUIET: Duration = Duration::from_secs(2);
+/// How many obstacles a message names.
+const NAMED: usize = 20;
+/// The states of a transactional id whose transaction has not ended in all partitions.
+const UNFINISHED: [&str; 4] = ["Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"];
+
+/// Returns the report.
+pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bool) -> Result<String, Failure> {
+    copier.display.stage("making sure that the source is at rest");
+    copier.pass(Depth::Thorough).await?;
+    let before = State::read(&mut copier.source, copier.selection, config).await?;
+    tokio::time::sleep(QUIET).await;
+    copier.pass(Depth::Quick).await?;
+    let state = State::read(&mut copier.source, copier.selection, config).await?;
+    let mut obstacles = activity(&copier, &before, &state);
+    if obstacles.is_empty() || even_active {
+        let rows = store(&mut copier, &state)?;
+        obstacles.extend(differences(&mut copier, &rows).await?);
+    }
+    if !obstacles.is_empty() && !even_active {
+        let advice = "stop its clients, end these transactions, and run this command again";
+        return Err(Failure::Final(format!("the source is still in use: {advice}\n{}", lines(&obstacles).trim_end())));
+    }
+    let report = report(&copier, &state, (config, &obstacles))?;
+    let positions = state.groups.values().flat_map(|group| group.positions.values());
+    let epochs = copier.copied.values().map(|copied| copied.epoch).chain(positions.map(|it| it.leader_epoch));
+    let highest = epochs.max().unwrap_or(0);
+    copier.target.finish(highest)?;
+    Ok(report)
+}
+
+fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
+    let ids: SortedMap<i64, &str> = state.transactions.iter().map(|it| (it.producer.id, it.id.as_str())).collect();
+    let producer = |id: i64| match (id, ids.get(&id)) {
+        (..0, _) => "a producer without an id".to_owned(),
+        (_, Some(name)) => format!("the transactional id {name}"),
+        (_, None) => format!("the producer {id}"),
+    };
+    let mut found = Vec::new();
+    for (PartitionName { topic, index }, copied) in &copier.copied {
+        for open in &copied.open {
+            let (who, offset) = (producer(open.producer.id), open.first_offset);
+            found.push(format!("{who} has an open transaction in {topic}-{index} from offset {offset}"));
+        }
+        if !copied.writers.is_empty() {
+            found.push(format!(
+                "{topic}-{index} is being written by {}",
+                listed(copied.writers.iter().map(|id| producer(*id)))
+            ));
+        }
+    }
+    let selection = copier.selection;
+    let concerns = |it: &&TransactionDetails| {
+        selection.has_transactional_id(&it.id) || it.topics.iter().any(|it| selection.has_topic(it))
+    };
+    let open: SortedSet<i64> =
+        copier.copied.values().flat_map(|copied| &copied.open).map(|open| open.producer.id).collect();
+    for TransactionDetails { id, state, producer, .. } in state.transactions.iter().filter(concerns) {
+        if UNFINISHED.contains(&state.as_str()) && !open.contains(&producer.id) {
+            found.push(format!("the transactional id {id} has a transaction in the state {state}"));
+        }
+    }
+    for (name, group) in &state.groups {
+        found.extend(match (&group.active_state, before.groups.get(name)) {
+            (Some(state), _) => Some(format!("the group {name} has members, and is {state}")),
+            (None, earlier) if earlier.is_some_and(|earlier| earlier.positions == group.positions) => None,
+            (None, _) => Some(format!("the group {name} is committing offsets")),
+        });
+    }
+    found
+}
+
+/// Stores the state and the log starts in one commit, and returns its rows.
+fn store(copier: &mut Copier<'_>, state: &State) -> Result<Rows, Failure> {
+    let target = &mut copier.target;
+    target.reserve_producer_id(state.transactions.iter().map(|it| it.producer.id).max().unwrap_or(0))?;
+    let mut rows = state.rows(&target.stored()?, (&target.catalog, copier.selection), copier.clock.now().wall_ms);
+    for (name, copied) in &copier.copied {
+        let (part, row) = target.row(name)?;
+        rows.put(RowKey::Part(part), Some(RowValue::Part(PartitionRow { log_start: copied.offsets.start, ..row })));
+    }
+    target.commit(&rows)?;
+    Ok(rows)
+}
+
+/// Reads `meta.db` back, and compares it with the rows that it must have and with the source's ends of this moment.
+async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>, Failure> {
+    let stored = copier.target.stored()?;
+    let written = rows.changes().filter(|(key, value)| value.is_some() && !matches!(key, RowKey::Part(_)));
+    let is_same = |((group, part), offset): &((_, _), _)| matches!(rows.get(&RowKey::Offset(Clone::clone(group), *part)), Some(RowValue::Offset(it)) if it == offset);
+    if !written.map(|(key, _)| key).eq(&state::keys(&stored).collect::<SortedSet<_>>())
+        || !stored.offsets.iter().all(is_same)
+    {
+        return Err(Failure::Final("meta.db does not hold what was written to it: check the disk".to_owned()));
+    }
+    let parts: Vec<PartitionName> = copier.copied.keys().cloned().collect();
+    let ends = copier.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let stored: SortedMap<_, _> = stored.parts.into_iter().collect();
+    let differs = |name: &PartitionName| {
+        let ours =
+            copier.target.catalog.part_id(&name.topic, name.index).and_then(|part| stored.get(&part)).map(end_of);
+        let (ours, theirs) = (ours.unwrap_or(-1), ends.get(name).copied().unwrap_or(-1));
+        (ours != theirs)
+            .then(|| format!("{}-{} ends at offset {theirs}, and its copy at {ours}", name.topic, name.index))
+    };
+    Ok(parts.iter().filter_map(differs).collect())
+}
+
+fn report(copier: &Copier<'_>, state: &State, (config, obstacles): (&Config, &[String])) -> Result<String, Failure> {
+    let stored = copier.target.stored()?;
+    let groups: SortedSet<_> =
+        stored.offsets.iter().map(|((id, _), _)| id).chain(stored.windows.iter().map(|((id, _), _)| id)).collect();
+    let mut report = format!(
+        "imported into {}, {} of it in this run:\n{}",
+        copier.target.root.display(),
+        size::decimal(copier.bytes),
+        lines(&[
+            format!("topics: {}, with {} partitions", stored.topics.len(), stored.parts.len()),
+            format!("groups: {}, with {} offsets", groups.len(), stored.offsets.len() + stored.windows.len()),
+            format!("transactional ids: {}", stored.txns.len()),
+            format!("ACLs: {}", stored.acls.len()),
+            format!("quotas: {}", stored.quotas.len()),
+        ])
+    );
+    let configs = copier.refused_configs.iter().filter(|(_, refused)| !refused.is_empty());
+    let configs =
+        configs.map(|(topic, refused)| format!("{} of the topic {topic}, which is not supported", refused.join(", ")));
+    let left_out: Vec<String> = configs.chain(state.left_out.iter().cloned()).collect();
+    if !left_out.is_empty() {
+        report += &format!("not brought:\n{}", left_out.iter().map(|line| format!("  {line}\n")).collect::<String>());
+    }
+    if !stored.acls.is_empty() && !config.acl.enabled {
+        report += "the ACLs are enforced only with acl.enabled = true\n";
+    }
+    Ok(match obstacles {
+        [] => report + "every partition ends at the same offset on both sides, and nobody used the source meanwhile\n",
+        _ => format!(
+            "{report}warning: use this copy only for a rehearsal, because the source was in use:\n{}",
+            lines(obstacles)
+        ),
+    })
+}
+
+fn lines(all: &[String]) -> String {
+    let more = (all.len() > NAMED).then(|| format!("and {} more", all.len() - NAMED));
+    all.iter().take(NAMED).chain(&more).map(|line| format!("  {line}\n")).collect()
+}

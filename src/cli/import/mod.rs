@@ -1,0 +1,91 @@
+//! `oncelog import` copies a running Kafka into a data directory. It only reads the source.
+//!
+//! 1. It checks the directory, and reads everything but the records once, so that a missing right shows at once.
+//! 2. A *pass* (`passes.rs`) brings topics and logs up to the source's ends. `--follow` repeats that for ever.
+//! 3. The *last pass* (`last_pass.rs`) makes sure that the source is at rest, and stores the rest of its state (`state.rs`).
+//!
+//! A kill or a power cut may come at any time. No broker starts until the last pass has removed `import.unfinished`.
+
+mod failure;
+mod last_pass;
+mod log_copy;
+mod passes;
+mod selection;
+mod state;
+mod target;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{ArgAction, Args};
+
+use super::broker::block_on;
+use super::{Credentials, values};
+use crate::client::Cluster;
+use crate::clock::Clock;
+use crate::config::{Config, HostPort};
+use failure::Failure;
+use passes::{Copier, Depth};
+use selection::Selection;
+use state::State;
+use target::Target;
+
+const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub struct Import {
+    /// The data directory, which must be empty or hold an unfinished import [default: data_dir]
+    #[arg(value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// The bootstrap servers of the source
+    #[arg(long, value_name = "HOST:PORT,…", required = true, value_delimiter = ',')]
+    #[arg(action = ArgAction::Set, value_parser = values::bootstrap)]
+    from: Vec<HostPort>,
+    #[command(flatten)]
+    selection: Selection,
+    /// Keep copying new records until interrupted; a run without this flag then makes the last pass
+    #[arg(long)]
+    follow: bool,
+    /// Finish although clients still use the source, for a rehearsal: transactions may be torn
+    #[arg(long, conflicts_with = "follow")]
+    even_active: bool,
+    /// Give up when the source has not answered for N seconds; --follow never does
+    #[arg(long = "timeout-s", value_name = "N", default_value = "30", value_parser = values::seconds)]
+    timeout: Duration,
+    #[command(flatten)]
+    credentials: Credentials,
+}
+
+impl Import {
+    /// Returns the report.
+    pub fn run(&self, config: &Config) -> Result<String, String> {
+        block_on(Box::pin(self.import(config)))?.map_err(|failure| failure.to_string())
+    }
+
+    async fn import(&self, config: &Config) -> Result<String, Failure> {
+        let root = self.dir.as_ref().unwrap_or(&config.data_dir);
+        target::refuse_other_data(root)?;
+        let bootstrap = self.credentials.bootstrap(&self.from).map_err(Failure::Final)?;
+        let mut source =
+            Cluster::connect(&bootstrap, "oncelog-import", self.timeout).await.map_err(Failure::to_connect)?;
+        let levels = config.broker_levels();
+        topics::preflight(&mut source, &self.selection, &levels).await?;
+        State::read(&mut source, &self.selection, config).await?;
+        let clock = Clock::system();
+        let target = Target::open(root, &source.id().await?, clock.now().wall_ms)?;
+        let patience = (!self.follow).then_some(self.timeout);
+        let mut copier = Copier::new(source, target, (&self.selection, levels), clock, patience);
+        copier.pass(Depth::Thorough).await?;
+        if !self.follow {
+            return last_pass::run(copier, config, self.even_active).await;
+        }
+        loop {
+            tokio::time::sleep(FOLLOW_PAUSE).await;
+            copier.pass(Depth::Quick).await?;
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! A pass brings the copy's topics and logs up to the ends that the source had when the pass began.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::failure::Failure;
+use super::log_copy::{Fetched, LogCopy};
+use super::selection::Selection;
+use super::target::Target;
+use super::topics;
+use crate::cli::progress::Display;
+use crate::cli::size;
+use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Topic};
+use crate::clock::Clock;
+use crate::engine::catalog::{BrokerLevels, LogSettings};
+use crate::engine::partition::OpenTransaction;
+use crate::engine::{Offset, SortedMap, SortedSet};
+use crate::store::StoreError;
+
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// After this much, a log is flushed and gets a recovery point.
+const CHECKPOINT_BYTES: u64 = 512 << 20;
+/// How many producers of a partition are kept for the report.
+const NAMED_PRODUCERS: usize = 8;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// Only new topics and the logs that have grown are looked at.
+    Quick,
+    /// All configs are read, and the last batch of every log is compared with the source's.
+    Thorough,
+}
+
+/// What the last pass has found in a partition.
+#[derive(Default)]
+pub(super) struct Copied {
+    /// The source's log start, and the copy's end.
+    pub(super) offsets: Range<Offset>,
+    pub(super) epoch: i32,
+    pub(super) open: Vec<OpenTransaction>,
+    /// Some producers of the batches that this pass has copied; -1 stands for those without an id.
+    pub(super) writers: SortedSet<i64>,
+}
+
+pub(super) struct Copier<'a> {
+    pub(super) source: Cluster,
+    pub(super) target: Target,
+    pub(super) selection: &'a Selection,
+    levels: BrokerLevels,
+    pub(super) clock: Clock,
+    /// How long passes may fail without progress.
+    patience: Option<Duration>,
+    pub(super) display: Display,
+    pub(super) copied: SortedMap<PartitionName, Copied>,
+    /// The configs of each topic that cannot be set here.
+    pub(super) refused_configs: SortedMap<String, Vec<String>>,
+    /// All that this run has copied.
+    pub(super) bytes: u64,
+    /// How many offsets this pass has to copy in the logs that it has not begun, and in all.
+    progress: (u64, u64),
+}
+
+/// Why the copy of a log has stopped short of its end.
+enum Stop {
+    Checkpoint,
+    /// It must begin again, for this reason.
+    Outdated(&'static str),
+}
+
+impl<'a> Copier<'a> {
+    pub(super) fn new(
+        source: Cluster,
+        target: Target,
+        (selection, levels): (&'a Selection, BrokerLevels),
+        clock: Clock,
+        patience: Option<Duration>,
+    ) -> Self {
+        let (display, (copied, refused_configs, bytes, progress)) = (Display::new(clock.clone()), Default::default());
+        Self { source, target, selection, levels, clock, patience, display, copied, refused_configs, bytes, progress }
+    }
+
+    /// Tries until a pass is complete.
+    pub(super) async fn pass(&mut self, depth: Depth) -> Result<(), Failure> {
+        self.copied.values_mut().for_each(|copied| copied.writers.clear());
+        let mut stuck_since = None;
+        loop {
+            let (began, bytes) = (self.clock.now(), self.bytes);
+            let failure = match Box::pin(self.try_pass(depth)).await {
+                Ok(()) => return Ok(self.target.set_fresh(began.wall_ms)?),
+                Err(failure) => failure,
+            };
+            let since_ms =
+                *stuck_since.insert(stuck_since.filter(|_| bytes == self.bytes).unwrap_or(self.clock.mono_ms()));
+            let stuck = Duration::from_millis((self.clock.mono_ms() - since_ms).unsigned_abs());
+            if !failure.may_pass() || self.patience.is_some_and(|patience| stuck >= patience) {
+                return Err(failure);
+            }
+            self.display.stage(&format!("trying again: {failure}"));
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn try_pass(&mut self, depth: Depth) -> Result<(), Failure> {
+        let topics = topics::selected(&mut self.source, self.selection).await?;
+        self.update_topics(&topics, depth).await?;
+        let parts: Vec<PartitionName> = topics.iter().flat_map(Topic::parts).collect();
+        let starts = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        let ends = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+        let mut due = Vec::new();
+        for part in parts {
+            let unlisted = || Failure::Final(format!("the source gives no offsets for {}-{}", part.topic, part.index));
+            let offsets = *starts.get(&part).ok_or_else(unlisted)?..*ends.get(&part).ok_or_else(unlisted)?;
+            let known = self.copied.get_mut(&part).filter(|copied| copied.offsets.end == offsets.end);
+            match known.filter(|_| depth == Depth::Quick) {
+                Some(copied) => copied.offsets = offsets,
+                None => due.push((part, offsets)),
+            }
+        }
+        let total = due.iter().map(|(part, offsets)| self.missing(part, offsets)).sum();
+        self.progress = (total, total);
+        for (part, offsets) in due {
+            self.progress.0 -= self.missing(&part, &offsets);
+            self.copy_log(&part, &offsets).await?;
+        }
+        Ok(())
+    }
+
+    /// How many offsets the copy lacks, as far as this run knows.
+    fn missing(&self, part: &PartitionName, offsets: &Range<Offset>) -> u64 {
+        let from = self.copied.get(part).map_or(offsets.start, |copied| copied.offsets.end.max(offsets.start));
+        u64::try_from(offsets.end - from).unwrap_or(0)
+    }
+
+    fn show_progress(&self, left_in_log: Offset) {
+        let (later, total) = self.progress;
+        let done = total.saturating_sub(later + u64::try_from(left_in_log).unwrap_or(0));
+        self.display.share("copying", (done, total), &format!("{total} offsets, {} so far", size::decimal(self.bytes)));
+    }
+
+    async fn update_topics(&mut self, topics: &[Topic], depth: Depth) -> Result<(), Failure> {
+        let (ids, names) =
+            (self.source.topic_ids().await?, topics.iter().map(|it| it.name.as_str()).collect::<SortedSet<_>>());
+        for old in self.target.catalog.iter().cloned().collect::<Vec<_>>() {
+            let why = match (names.contains(old.name.as_str()), ids.get(old.name.as_str())) {
+                (false, _) => "is not among the source's selected topics",
+                (true, Some(id)) if *id != old.id => "was deleted and created again",
+                (true, _) => continue,
+            };
+            self.display.stage(&format!("removing the copy of {}, which {why}", old.name));
+            self.target.remove_topic(&old)?;
+            self.copied.retain(|part, _| *part.topic != *old.name.as_str());
+            self.refused_configs.remove(old.name.as_str());
+        }
+        for Topic { name, partitions, .. } in topics {
+            let known = self.target.catalog.topic(name).map(|topic| topic.parts.len());
+            if depth == Depth::Thorough || known != Some(partitions.len()) {
+                let (settings, refused) = topics::settings(&mut self.source, name, &self.levels).await?;
+                self.target.put_topic((name, ids.get(name).copied()), partitions.len(), settings)?;
+                self.refused_configs.insert(name.clone(), refused);
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy_log(&mut self, part: &PartitionName, offsets: &Range<Offset>) -> Result<(), Failure> {
+        let settings = self.target.catalog.topic(&part.topic).map(|topic| topic.settings.in_effect(&self.levels));
+        let Some(settings) = settings.filter(|_| offsets.end > 0 || self.target.has_log(part).unwrap_or(true)) else {
+            self.copied.insert(part.clone(), Copied::default());
+            return Ok(());
+        };
+        let mut writers = self.copied.remove(part).map(|copied| copied.writers).unwrap_or_default();
+        // When the copy was last known to be up to date.
+        let (mut fresh, mut restarts) = (self.target.fresh_wall_ms, 0);
+        loop {
+            let now_ms = self.clock.now().wall_ms;
+            let stop = match self.target.open_log(part, &settings, now_ms) {
+                Err(Failure::Store(StoreError::Damaged(_))) => Stop::Outdated("its copy is damaged"),
+                opened => {
+                    let copy = opened?;
+                    fresh = if copy.end() == 0 { now_ms } else { fresh };
+                    let (copy, stop) = self.extend(copy, (part, offsets, &settings), fresh, &mut writers).await?;
+                    let (offsets, epoch, open) = (offsets.start..copy.end(), copy.epoch(), copy.open_transactions());
+                    self.target.close_log(part, copy)?;
+                    let Some(stop) = stop else {
+                        self.copied.insert(part.clone(), Copied { offsets, epoch, open, writers });
+                        return Ok(());
+                    };
+                    stop
+                }
+            };
+            if let Stop::Outdated(why) = stop {
+                restarts += 1;
+                if restarts > 1 {
+                    return Err(Failure::Final(format!("{}-{} cannot be copied: {why}", part.topic, part.index)));
+                }
+                self.display
+                    .stage(&format!("copying {}-{} again from its start, because {why}", part.topic, part.index));
+                self.target.remove_log(part)?;
+            }
+        }
+    }
+
+    /// Appends until the copy has reached the end of `offsets`. The next batches are fetched while the last are written.
+    async fn extend(
+        &mut self,
+        mut copy: LogCopy,
+        (part, offsets, settings): (&PartitionName, &Range<Offset>, &LogSettings),
+        fresh_wall_ms: i64,
+        writers: &mut SortedSet<i64>,
+    ) -> Result<(LogCopy, Option<Stop>), Failure> {
+        let outdated = |copy, why| Ok((copy, Some(Stop::Outdated(why))));
+        if (1..offsets.start).contains(&copy.end()) {
+            return outdated(copy, "the source has deleted records that were not copied yet");
+        }
+        let mut at = copy.end().max(offsets.start);
+        let mut fetched = self.fetch(part, (at - 1).max(offsets.start)..offsets.end).await?;
+        if copy.end() > offsets.end || !fetched.continue_from(&copy) {
+            return outdated(copy, "the source has replaced or lost records");
+        }
+        if fetched.end().is_none() {
+            fetched = self.fetch(part, at..offsets.end).await?;
+        }
+        while copy.end() < offsets.end {
+            // Tombstones and markers stay for `delete.retention.ms`. A reader that takes longer may miss one.
+            let is_late = self.clock.now().wall_ms - fresh_wall_ms > settings.delete_retention_ms;
+            if settings.cleanup.compacts() && is_late && at > offsets.start && fetched.is_compacted(at) {
+                return outdated(
+                    copy,
+                    "reading it took longer than the topic's delete.retention.ms, which may be raised",
+                );
+            }
+            let (next, producers) = (fetched.end().unwrap_or(offsets.end), fetched.producers());
+            self.target.reserve_producer_id(producers.last().copied().unwrap_or(0))?;
+            writers.extend(producers.into_iter().take(NAMED_PRODUCERS.saturating_sub(writers.len())));
+            self.bytes += fetched.bytes();
+            let written = tokio::task::spawn_blocking(move || copy.append(fetched, next).map(|()| copy));
+            let (written, more) = tokio::join!(written, self.fetch(part, next..offsets.end));
+            copy =
+                written.map_err(|_| Failure::Final("the thread that writes has ended with a panic".to_owned()))??;
+            (fetched, at) = (more?, next);
+            self.show_progress(offsets.end - at);
+            if at < offsets.end && copy.unverified_bytes() >= CHECKPOINT_BYTES {
+                return Ok((copy, Some(Stop::Checkpoint)));
+            }
+        }
+        Ok((copy, None))
+    }
+
+    /// Returns nothing for an empty range. Compaction keeps a log's last batch, so an empty answer is never taken for a gap.
+    async fn fetch(&mut self, part: &PartitionName, offsets: Range<Offset>) -> Result<Fetched, Failure> {
+        while !offsets.is_empty() {
+            let stored =
+                self.source.stored_batches(part, offsets.start).await.map_err(topics::may_not_read(&part.topic))?;
+            let Some(bytes) = stored else { continue };
+            let fetched =
+                Fetched::split(bytes).map_err(|why| Failure::Final(format!("{}-{} {why}", part.topic, part.index)))?;
+            let advances = fetched.end().is_some_and(|end| end > offsets.start);
+            return if advances { Ok(fetched) } else { Err(Failure::Unread(part.clone(), offsets.start)) };
+        }
+        Ok(Fetched::default())
+    }
+}

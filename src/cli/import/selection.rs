@@ -1,0 +1,70 @@
+//! What an import brings.
+
+use clap::{Args, ValueEnum};
+
+use crate::client::Topic;
+use crate::engine::catalog::is_internal;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Args)]
+#[command(next_help_heading = "Selection (a * in a pattern stands for any text; each flag may be repeated)")]
+pub(super) struct Selection {
+    /// Copy these topics [default: all]
+    #[arg(long = "topic", value_name = "PATTERN")]
+    pub(super) topics: Vec<String>,
+    /// Leave these topics out
+    #[arg(long = "exclude-topic", value_name = "PATTERN")]
+    excluded: Vec<String>,
+    /// Copy the offsets of these groups [default: all]
+    #[arg(long = "group", value_name = "PATTERN")]
+    groups: Vec<String>,
+    /// Copy these transactional ids [default: all]
+    #[arg(long = "transactional-id", value_name = "PATTERN")]
+    transactional_ids: Vec<String>,
+    /// Leave out what needs a right on the source's cluster
+    #[arg(long = "without", value_name = "WHAT", value_delimiter = ',')]
+    without: Vec<Optional>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Optional {
+    Acls,
+    Quotas,
+}
+
+impl Selection {
+    /// Kafka's own topics are left out. Their content comes through the requests that describe it.
+    pub(super) fn includes(&self, topic: &Topic) -> bool {
+        !topic.internal && self.has_topic(&topic.name)
+    }
+
+    pub(super) fn has_topic(&self, name: &str) -> bool {
+        !is_internal(name) && any_or_all(&self.topics, name) && !self.excluded.iter().any(|it| matches(it, name))
+    }
+
+    pub(super) fn has_all_topics(&self) -> bool {
+        self.topics.is_empty() && self.excluded.is_empty()
+    }
+
+    pub(super) fn has_group(&self, name: &str) -> bool {
+        any_or_all(&self.groups, name)
+    }
+
+    pub(super) fn has_transactional_id(&self, name: &str) -> bool {
+        any_or_all(&self.transactional_ids, name)
+    }
+
+    pub(super) fn has(&self, part: Optional) -> bool {
+        !self.without.contains(&part)
+    }
+}
+
+fn any_or_all(patterns: &[String], name: &str) -> bool {
+    patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, name))
+}
+
+pub(super) fn matches(pattern: &str, name: &str) -> bool {
+    let Some((first, more)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, last) = more.rsplit_once('*').unwrap_or(("", more));
+    let between = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
+    between.and_then(|rest| middle.split('*').try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))).is_some()
+}

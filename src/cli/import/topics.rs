@@ -1,0 +1,75 @@
+//! The source's topics, and the configs that make them behave the same here.
+
+use super::failure::Failure;
+use super::selection::{Selection, matches};
+use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin, Topic};
+use crate::engine::catalog::{BrokerLevels, TopicSettings, check_name};
+
+pub(super) async fn selected(source: &mut Cluster, selection: &Selection) -> Result<Vec<Topic>, Failure> {
+    let mut topics = source.topics().await?;
+    topics.retain(|topic| selection.includes(topic));
+    // A name becomes that of a directory.
+    let unusable = topics.iter().find_map(|topic| Some((&topic.name, check_name(&topic.name).err()?)));
+    match unusable {
+        Some((name, why)) => Err(Failure::Final(format!("the topic {name:?} needs --exclude-topic: {why}"))),
+        None => Ok(topics),
+    }
+}
+
+/// Fails if a pattern matches nothing or a right on a topic is missing.
+pub(super) async fn preflight(
+    source: &mut Cluster,
+    selection: &Selection,
+    levels: &BrokerLevels,
+) -> Result<(), Failure> {
+    let topics = selected(source, selection).await?;
+    let unmatched = selection.topics.iter().find(|pattern| !topics.iter().any(|topic| matches(pattern, &topic.name)));
+    if unmatched.is_some() || topics.is_empty() {
+        let matching = unmatched.map(|pattern| format!(" that matches {pattern:?}")).unwrap_or_default();
+        return Err(Failure::Final(format!("the source has no topic{matching}, or the user lacks Describe on it")));
+    }
+    for topic in &topics {
+        settings(source, &topic.name, levels).await?;
+        let first = PartitionName::new(&topic.name, 0);
+        // With a record to return, the source does not wait for one.
+        let start = source.offset(&first, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        if source.offset(&first, Isolation::ReadUncommitted, OffsetSpec::End).await? > start {
+            source.stored_batches(&first, start).await.map_err(may_not_read(&topic.name))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn may_not_read(topic: &str) -> impl FnOnce(crate::client::ClientError) -> Failure {
+    Failure::needing(format!("Read on the topic {topic}"))
+}
+
+/// Returns the topic's configs, and those of its own that cannot be set here.
+pub(super) async fn settings(
+    source: &mut Cluster,
+    topic: &str,
+    levels: &BrokerLevels,
+) -> Result<(TopicSettings, Vec<String>), Failure> {
+    let described =
+        source.settings(topic).await.map_err(Failure::needing(format!("DescribeConfigs on the topic {topic}")))?;
+    Ok(translate(&described, levels))
+}
+
+/// A default of the source becomes the topic's own config if ours differs. Otherwise the first check of retention could
+/// delete what the source keeps for ever.
+pub(super) fn translate(described: &[Setting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
+    let (mut given, mut settings, mut refused) = (Vec::new(), TopicSettings::default(), Vec::new());
+    for Setting { name, value, source } in described {
+        let is_own = *source == SettingOrigin::Topic;
+        given.push((name.clone(), value.clone()));
+        match TopicSettings::of(&given, levels) {
+            Ok(next) if is_own || next.in_effect(levels) != settings.in_effect(levels) => settings = next,
+            Ok(_) => drop(given.pop()),
+            Err(_) => {
+                given.pop();
+                refused.extend(is_own.then(|| format!("{name}={}", value.as_deref().unwrap_or("[hidden]"))));
+            }
+        }
+    }
+    (settings, refused)
+}

@@ -1,0 +1,93 @@
+//! The settings of groups, as the engine takes them.
+
+use super::{Groups, MigrationPolicy};
+use crate::engine::group::consumer::{Assignor, ConsumerPolicy, Migration};
+use crate::engine::group::{Bound, GroupConfig, GroupTuning};
+
+impl Groups {
+    pub fn config(&self) -> GroupConfig {
+        // A session lasts at least three intervals, so that one late heartbeat does not end it.
+        let longest_interval_ms = (self.consumer_session_timeout_ms / 3).max(1);
+        GroupConfig {
+            min_session_timeout_ms: self.min_session_timeout_ms,
+            max_session_timeout_ms: self.max_session_timeout_ms,
+            initial_rebalance_delay_ms: self.initial_rebalance_delay_ms,
+            consumer_session_timeout_ms: self.consumer_session_timeout_ms,
+            consumer_heartbeat_interval_ms: self.consumer_heartbeat_interval_ms.min(longest_interval_ms),
+            max_size: self.max_size,
+            tuning: GroupTuning {
+                consumer_max_size: self.consumer_max_size,
+                share_max_size: self.share_max_size,
+                share_session_timeout_ms: self.share_session_timeout_ms,
+                share_heartbeat_interval_ms: self.share_heartbeat_interval_ms,
+                lock_duration_ms: self.share_record_lock_duration_ms,
+                delivery_limit: self.share_delivery_count_limit,
+                max_record_locks: self.share_partition_max_record_locks,
+                max_share_sessions: self.share_max_sessions,
+                bounds: self.bounds(),
+            },
+        }
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        let empty = self.bounds().into_iter().filter(|bound| bound.min > bound.max);
+        empty.map(|Bound { key, min, max }| {
+            format!("no group can set {key}: its minimum {min} is above its maximum {max}")
+        })
+    }
+
+    fn bounds(&self) -> [Bound; 7] {
+        [
+            Bound {
+                key: "consumer.session.timeout.ms",
+                min: self.consumer_min_session_timeout_ms,
+                max: self.consumer_max_session_timeout_ms,
+            },
+            Bound {
+                key: "consumer.heartbeat.interval.ms",
+                min: self.consumer_min_heartbeat_interval_ms,
+                max: self.consumer_max_heartbeat_interval_ms,
+            },
+            Bound {
+                key: "share.session.timeout.ms",
+                min: self.share_min_session_timeout_ms,
+                max: self.share_max_session_timeout_ms,
+            },
+            Bound {
+                key: "share.heartbeat.interval.ms",
+                min: self.share_min_heartbeat_interval_ms,
+                max: self.share_max_heartbeat_interval_ms,
+            },
+            Bound {
+                key: "share.record.lock.duration.ms",
+                min: self.share_min_record_lock_duration_ms,
+                max: self.share_max_record_lock_duration_ms,
+            },
+            Bound {
+                key: "share.delivery.count.limit",
+                min: self.share_min_delivery_count_limit,
+                max: self.share_max_delivery_count_limit,
+            },
+            Bound {
+                key: "share.partition.max.record.locks",
+                min: self.share_min_partition_max_record_locks,
+                max: self.share_max_partition_max_record_locks,
+            },
+        ]
+    }
+
+    /// An empty list of assignors counts as the default.
+    pub fn policy(&self) -> ConsumerPolicy {
+        let first = self.consumer_assignors.first().and_then(|name| Assignor::named(name));
+        ConsumerPolicy {
+            assignor: first.unwrap_or_default(),
+            has_no_other_assignor: self.consumer_assignors.len() == 1,
+            migration: match self.consumer_migration_policy {
+                MigrationPolicy::Bidirectional => Migration::Bidirectional,
+                MigrationPolicy::Upgrade => Migration::Upgrade,
+                MigrationPolicy::Downgrade => Migration::Downgrade,
+                MigrationPolicy::Disabled => Migration::Disabled,
+            },
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Finds what would stop a startup, without changing anything and without any traffic. A broker may be running meanwhile,
+//! so neither the ports nor the lock are tried.
+
+use super::cluster::{BackEnds, refuse_other_mode};
+use super::listener_security::unusable_jwks;
+use super::{StartError, declared, declared_access, kafka_volume};
+use crate::auth::Tokens;
+use crate::auth::tls::Acceptor;
+use crate::config::{CERTS_DIR, Config, ConsoleBind, Source, Store};
+use crate::store::unfinished::{refuse_unfinished_copy, refuse_unfinished_repair};
+
+/// Fails with the message that a startup would give.
+pub fn check(config: &Config) -> Result<(), StartError> {
+    data_dir(config)?;
+    let listeners = || config.listeners.iter();
+    let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
+    let ports = listeners().map(|(name, listener)| (name.as_str(), listener.tls.as_ref()));
+    for (name, tls) in [("admin", config.admin.tls.as_ref()), ("console", console)].into_iter().chain(ports) {
+        tls.map_or(Ok(()), |tls| Acceptor::check(name, tls, |store| is_generated(config, store)))
+            .map_err(StartError)?;
+    }
+    let mut oauth = config.sasl.oauth.iter().chain(listeners().filter_map(|(_, listener)| listener.oauth.as_ref()));
+    oauth.try_for_each(Tokens::check).map_err(unusable_jwks)?;
+    declared::check_as_new(config)?;
+    declared_access::check(config)?;
+    config.cluster.is_enabled.then(|| BackEnds::of(&config.cluster)).transpose().map(drop).map_err(StartError)
+}
+
+/// Refuses a directory that holds something else than this broker's data.
+pub(super) fn data_dir(config: &Config) -> Result<(), StartError> {
+    if let Some(file) = config.data_dir.ancestors().find(|path| path.exists() && !path.is_dir()) {
+        let (dir, file) = (config.data_dir.display(), file.display());
+        return Err(StartError(format!("data_dir = {dir} cannot be used: {file} is not a directory")));
+    }
+    kafka_volume::refuse(&config.data_dir)?;
+    refuse_unfinished_copy(&config.data_dir).map_err(StartError)?;
+    refuse_unfinished_repair(&config.data_dir).map_err(StartError)?;
+    refuse_other_mode(config)
+}
+
+/// Whether it is a development certificate, which a startup first creates.
+fn is_generated(config: &Config, store: &Store) -> bool {
+    let dir = config.data_dir.join(CERTS_DIR);
+    config.dev_certs.is_some() && matches!(&store.source, Source::File(path) if path.starts_with(&dir))
+}
