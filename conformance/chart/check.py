@@ -23,12 +23,12 @@ GOLDEN = pathlib.Path("conformance/chart/golden")
 OLDEST, NEWEST = "1.28", "1.37"
 UPDATE = sys.argv[1:] == ["--update"]
 # The fields that the chart may use in custom resources, whose schemas are not available offline.
-SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}, "jobLabel": None}
+SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}}
 ENDPOINT = dict.fromkeys(["port", "path", "scheme", "interval", "scrapeTimeout", "relabelings", "metricRelabelings"])
 ENDPOINT["tlsConfig"] = {"serverName": None, "ca": {"secret": {"name": None, "key": None}}}
 RULE = dict.fromkeys(["alert", "record", "expr", "for", "keep_firing_for", "labels", "annotations"])
 OPERATOR = {
-    "Certificate": dict.fromkeys(["secretName", "issuerRef", "privateKey", "usages", "dnsNames", "ipAddresses"]),
+    "Certificate": dict.fromkeys(["secretName", "issuerRef", "subject", "privateKey", "usages", "dnsNames", "ipAddresses"]),
     "ServiceMonitor": SELECTOR | {"endpoints": ENDPOINT},
     "PodMonitor": SELECTOR | {"podMetricsEndpoints": ENDPOINT, "podTargetLabels": None},
     "GrafanaDashboard": {"instanceSelector": {"matchLabels": None}, "allowCrossNamespaceImport": None, "folder": None, "json": None},
@@ -185,6 +185,16 @@ def together(where, objects):
     headless = next(s for s in services if s["metadata"]["name"] == workload["spec"]["serviceName"])
     if headless["spec"].get("clusterIP") != "None" or not headless["spec"].get("publishNotReadyAddresses"):
         wrong(f"{where}: the headless Service hides a broker that recovers")
+    for service in services if workload["spec"]["replicas"] == 1 else []:
+        if not service["spec"].get("publishNotReadyAddresses"):
+            wrong(f"{where}: one damaged partition takes the broker out of Service {service['metadata']['name']}")
+    for certificate in (d for d in documents if d["kind"] == "Certificate"):
+        if not certificate["spec"].get("subject"):
+            wrong(f"{where}: the Certificate has no subject")
+    for monitor in (d for d in documents if d["kind"] in ("ServiceMonitor", "PodMonitor")):
+        (endpoint,) = monitor["spec"].get("endpoints") or monitor["spec"]["podMetricsEndpoints"]
+        if not any((it.get("targetLabel"), it.get("replacement")) == ("job", "oncelog") for it in endpoint["relabelings"]):
+            wrong(f"{where}: the job of the {monitor['kind']} depends on the chart's name, but the alerts do not")
     for monitor in (d for d in documents if d["kind"] == "ServiceMonitor"):
         chosen = [s for s in services if matches(monitor["spec"]["selector"]["matchLabels"], s["metadata"]["labels"])]
         named = {port["name"] for service in chosen for port in service["spec"]["ports"]}
@@ -200,7 +210,7 @@ def together(where, objects):
 def taken(where, env, binary):
     """Checks that the broker accepts the rendered settings."""
     given = {name: value for name, value in env.items() if value is not None}
-    given |= {"POD_NAME": "orders-oncelog-0", "POD_IP": "10.1.2.3", "NODE_IP": "10.9.8.7"}
+    given |= {name: "from-a-secret" for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") if name in env}
     with tempfile.TemporaryDirectory() as secrets:
         for name in ("passwords/admin", "admin/token"):
             path = pathlib.Path(secrets, name)
@@ -208,10 +218,22 @@ def taken(where, env, binary):
             path.write_text("a-secret-that-is-long-enough-for-both")
         pathlib.Path(secrets, "database").mkdir()
         pathlib.Path(secrets, "database/url").write_text("postgres://oncelog@127.0.0.1/oncelog")
+        subprocess.run([binary, "dev-certs", "--data-dir", secrets], env={}, check=True, capture_output=True, timeout=30)
         given = {name: value.replace("/run/oncelog", secrets) for name, value in given.items()}
-        said = subprocess.run([binary, "config"], env=given, capture_output=True, text=True, timeout=30, cwd=secrets)
-    if said.returncode:
-        wrong(f"{where}: the broker refuses the settings: {said.stderr.strip()}")
+        for path in (pathlib.Path(value) for value in given.values() if value.startswith(secrets)):
+            made = {"tls.crt": "server.crt", "tls.key": "server.key", "ca.crt": "ca.crt"}.get(path.name)
+            if made:
+                path.parent.mkdir(exist_ok=True)
+                path.write_bytes(pathlib.Path(secrets, "certs", made).read_bytes())
+        given |= {"POD_NAME": "orders-oncelog-0", "ONCELOG_DATA_DIR": f"{secrets}/data"}
+        if given.get("ONCELOG_CLUSTER__BUCKET_CREDENTIALS") == "web-identity":
+            # The platform adds these to the Pod.
+            given |= {"AWS_WEB_IDENTITY_TOKEN_FILE": f"{secrets}/admin/token", "AWS_ROLE_ARN": "arn:aws:iam::1:role/oncelog"}
+        for pod, node in (("10.1.2.3", "10.9.8.7"), ("fd00::3", "fd00::7")):
+            given |= {"POD_IP": pod, "POD_IPS": pod, "NODE_IP": node}
+            said = subprocess.run([binary, "config"], env=given, capture_output=True, text=True, timeout=30, cwd=secrets)
+            if said.returncode:
+                wrong(f"{where}: in the Pod {pod}, the broker refuses the settings: {said.stderr.strip()}")
 
 
 def lint():

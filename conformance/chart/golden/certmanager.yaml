@@ -42,6 +42,9 @@ spec:
     rotationPolicy: Always
     size: 256
   secretName: orders-oncelog-tls
+  subject:
+    organizations:
+    - oncelog
   usages:
   - digital signature
   - server auth
@@ -80,7 +83,6 @@ metadata:
   name: orders-oncelog
   namespace: shop
 spec:
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -88,6 +90,10 @@ spec:
   - interval: 15s
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: https
     scrapeTimeout: 10s
     tlsConfig:
@@ -157,6 +163,7 @@ spec:
   - name: kafka
     port: 9092
     targetPort: kafka
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -203,6 +210,7 @@ spec:
   - name: kafka-external
     port: 9094
     targetPort: kafka-external
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -276,6 +284,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

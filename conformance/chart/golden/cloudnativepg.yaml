@@ -127,9 +127,12 @@ spec:
   - interval: 15s
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: http
     scrapeTimeout: 10s
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -345,6 +348,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

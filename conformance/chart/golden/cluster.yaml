@@ -88,7 +88,6 @@ metadata:
   name: orders-oncelog
   namespace: shop
 spec:
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -96,6 +95,10 @@ spec:
   - interval: 15s
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: http
     scrapeTimeout: 10s
   podTargetLabels:
@@ -161,6 +164,7 @@ spec:
   - name: kafka
     port: 9092
     targetPort: kafka
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -231,6 +235,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

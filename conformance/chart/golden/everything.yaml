@@ -151,6 +151,7 @@ spec:
   - name: kafka
     port: 9192
     targetPort: kafka
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -199,6 +200,7 @@ spec:
   - name: kafka-external
     port: 443
     targetPort: kafka-external
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -292,6 +294,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

@@ -127,6 +127,7 @@ spec:
   - name: kafka
     port: 9092
     targetPort: kafka
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -176,6 +177,7 @@ spec:
   - name: kafka-external
     port: 9094
     targetPort: kafka-external
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -226,6 +228,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

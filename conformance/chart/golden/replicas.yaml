@@ -37,6 +37,9 @@ spec:
     rotationPolicy: Always
     size: 256
   secretName: orders-oncelog-tls
+  subject:
+    organizations:
+    - oncelog
   usages:
   - digital signature
   - server auth
@@ -75,7 +78,6 @@ metadata:
   name: orders-oncelog
   namespace: shop
 spec:
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -83,6 +85,10 @@ spec:
   - interval: 15s
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: http
     scrapeTimeout: 10s
   podTargetLabels:
@@ -430,6 +436,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

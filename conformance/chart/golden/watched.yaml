@@ -147,7 +147,6 @@ metadata:
   name: orders-oncelog
   namespace: shop
 spec:
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -155,6 +154,10 @@ spec:
   - interval: 15s
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: http
     scrapeTimeout: 10s
   selector:
@@ -227,9 +230,12 @@ spec:
       - __name__
     path: /metrics
     port: admin
+    relabelings:
+    - action: replace
+      replacement: oncelog
+      targetLabel: job
     scheme: http
     scrapeTimeout: 10s
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames:
     - shop
@@ -281,6 +287,7 @@ spec:
   - name: kafka
     port: 9092
     targetPort: kafka
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -354,6 +361,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: POD_IPS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIPs
         - name: NODE_IP
           valueFrom:
             fieldRef:

@@ -60,6 +60,9 @@ DNS caches it, and in a rolling upgrade the new leader is a Pod that has just be
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: POD_IP
   valueFrom: {fieldRef: {fieldPath: status.podIP}}
+{{- /* If one of them is an IPv6 address, the broker binds [::] in place of 0.0.0.0. */}}
+- name: POD_IPS
+  valueFrom: {fieldRef: {fieldPath: status.podIPs}}
 - name: NODE_IP
   valueFrom: {fieldRef: {fieldPath: status.hostIP}}
 - name: ONCELOG_DATA_DIR

@@ -53,6 +53,8 @@ metadata:
 spec:
   secretName: {{ $security.tlsSecret }}
   issuerRef: {{ toJson $given.issuerRef }}
+  # Java refuses a certificate without a subject. A common name would have to be a host name of at most 64 bytes.
+  subject: {organizations: [oncelog]}
   privateKey: {algorithm: ECDSA, size: 256, encoding: PKCS8, rotationPolicy: Always}
   usages: [digital signature, server auth]
   {{- toYaml $names | nindent 2 }}

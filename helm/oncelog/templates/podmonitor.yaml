@@ -15,8 +15,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  # The job is "oncelog" in alerts and dashboards, whatever the release is called.
-  jobLabel: app.kubernetes.io/name
   {{- if include "oncelog.cluster" $ | fromYaml }}
   # The alerts tell two clusters in one namespace apart by this label.
   podTargetLabels: [app.kubernetes.io/instance]
@@ -32,8 +30,10 @@ spec:
       {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
-      {{- with .relabelings }}
       relabelings:
+        # The job is "oncelog" in alerts and dashboards, whatever the release and the chart are called.
+        - {action: replace, targetLabel: job, replacement: oncelog}
+      {{- with .relabelings }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .metricRelabelings }}

@@ -15,8 +15,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  # The job is "oncelog" in alerts and dashboards, whatever the release is called.
-  jobLabel: app.kubernetes.io/name
   namespaceSelector:
     matchNames: [{{ $.Release.Namespace }}]
   selector:
@@ -29,8 +27,10 @@ spec:
       {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
-      {{- with .relabelings }}
       relabelings:
+        # The job is "oncelog" in alerts and dashboards, whatever the release and the chart are called.
+        - {action: replace, targetLabel: job, replacement: oncelog}
+      {{- with .relabelings }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .metricRelabelings }}

@@ -27,6 +27,10 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- if not (include "oncelog.several" .) }}
+  # A broker with one damaged partition is not ready, but serves all others.
+  publishNotReadyAddresses: true
+  {{- end }}
   selector:
     {{- include "oncelog.selector" . | nindent 4 }}
   ports:
@@ -109,7 +113,7 @@ spec:
   {{- with $service.externalTrafficPolicy }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
-  {{- if .pod }}
+  {{- if or .pod (not (include "oncelog.several" $)) }}
   publishNotReadyAddresses: true
   {{- end }}
   selector:
