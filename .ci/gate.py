@@ -78,7 +78,7 @@ SUITE = f"{BUILT} conformance/run"
 DENY = "cargo deny --log-level error check bans licenses sources"
 FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
 # On other systems than Debian, their counterparts must be installed already.
-PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat"
+PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat openssl"
 VALGRIND = ". conformance/lib/install.sh && packages valgrind"
 TOOLS = ("tools",)
 CONSOLE = ("build", "console-units")
@@ -88,7 +88,7 @@ NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: 
 IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
 TESTS_IN_CLUSTER = f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"
 # These take long, and what they check hardly depends on where the data is stored.
-MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console::"
+MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
 
@@ -130,6 +130,8 @@ STEPS = [
     Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
     Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
+    Step("manual", FULL, 1, f"{SUITE} manual"),
+    Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
