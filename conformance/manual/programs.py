@@ -85,7 +85,7 @@ def command(name):
     elif stem == "Spring":
         libraries = f".:{CACHE}/manual/spring/*"
         subprocess.run(["javac", "-d", ".", "-cp", libraries, name], cwd=WORK, check=True)
-        return [*JAVA, "-cp", libraries, "hello.Spring"]
+        return [*JAVA, "-cp", libraries, "greeter.Spring"]
     runners = {"py": [sys.executable, "-u"], "java": [*JAVA, "-cp", f"{CACHE}/security/lib/*"], "sh": ["bash", "-e"]}
     runner = {**runners, "js": ["node"], "mjs": ["node"]}.get(language)
     return [*runner, name] if runner else [WORK / stem]
@@ -100,7 +100,7 @@ FRAMES = {
         public class Hello { public static void main(String[] args) { BODY } }
     """,
     "Spring.java": """
-        package hello;
+        package greeter;
         import org.springframework.boot.*;
         import org.springframework.context.annotation.Bean;
         import org.springframework.kafka.core.KafkaTemplate;
