@@ -261,5 +261,6 @@ fn a_copy_that_compaction_has_overtaken_is_begun_again() {
     client.leave("g", &member);
     let said = import(&source, &dir, &[]);
     assert!(said.code == Some(0) && said.stderr.contains("again from its start"), "{said:?}");
-    assert!(start(dir).connect().read_all("t", 0, Isolation::ReadCommitted).iter().all(|value| value == "kept"));
+    let values = start(dir).connect().read_all("t", 0, Isolation::ReadCommitted);
+    assert!(!values.is_empty() && values.iter().all(|value| value == "kept"), "{values:?}");
 }

@@ -164,7 +164,8 @@ impl<'a> Copier<'a> {
 
     async fn copy_log(&mut self, part: &PartitionName, offsets: &Range<Offset>) -> Result<(), Failure> {
         let settings = self.target.catalog.topic(&part.topic).map(|topic| topic.settings.in_effect(&self.levels));
-        let Some(settings) = settings.filter(|_| offsets.end > 0 || self.target.has_log(part).unwrap_or(true)) else {
+        let is_due = offsets.end > 0 || self.target.has_log(part)?;
+        let Some(settings) = settings.filter(|_| is_due) else {
             self.copied.insert(part.clone(), Copied::default());
             return Ok(());
         };

@@ -17,6 +17,7 @@ use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::{ConsumerOffset, Txn, TxnState};
 use crate::engine::{GroupId, SortedMap, SortedSet};
 
+const INVALID_REQUEST: i16 = 42;
 const SECURITY_DISABLED: i16 = 54;
 const SHARE: &str = "share";
 /// The states of a group without members. A broker that is too old to report one gives the empty text.
@@ -113,7 +114,7 @@ impl State {
         let mut configs = GroupOverrides::default();
         let described = match source.group_settings(&name).await {
             // Kafka before 4.0 has no configs of groups.
-            Err(error) if error.code().is_some_and(|code| code != 30) && !error.may_pass() => Vec::new(),
+            Err(error) if error.code() == Some(INVALID_REQUEST) => Vec::new(),
             described => described.map_err(Failure::needing(format!("DescribeConfigs on the group {name}")))?,
         };
         for setting in described.into_iter().filter(|setting| setting.source == SettingOrigin::Topic) {
