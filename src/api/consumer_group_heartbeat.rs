@@ -10,13 +10,18 @@ use uuid::Uuid;
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use crate::engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
-use crate::engine::{GroupId, TopicId, TopicName};
+use crate::engine::{GroupId, Refusal, TopicId, TopicName};
 
 /// The value of a rebalance timeout that has not changed.
 const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode()?;
+    if !ctx.config.groups.offers_consumer_protocol() {
+        let message =
+            "group.protocol=consumer is switched off by groups.protocols (group.coordinator.rebalance.protocols).";
+        return refuse(ctx, call, Refusal::UnsupportedVersion, Some(message.to_owned()));
+    }
     let group = GroupId::from(request.group_id.as_str());
     let mut heartbeat = heartbeat(call, request);
     // From version 1 on, the client chooses its member id.
@@ -24,12 +29,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         heartbeat.member = ctx.broker.new_member_id("consumer");
     }
     let permissions = || ctx.broker.permissions(call.peer.principal(), call.peer.address.ip());
-    call.encode(&match ctx.broker.consumer_heartbeat(group, heartbeat, permissions).await {
-        Ok(reply) => to_response(reply),
-        Err(error) => ConsumerGroupHeartbeatResponse::default()
-            .with_error_code(Codes::new(ctx, call).of(Some(error.refusal)))
-            .with_error_message(error.message.map(StrBytes::from_string)),
-    })
+    match ctx.broker.consumer_heartbeat(group, heartbeat, permissions).await {
+        Ok(reply) => call.encode(&to_response(reply)),
+        Err(error) => refuse(ctx, call, error.refusal, error.message),
+    }
+}
+
+fn refuse(ctx: &Ctx, call: &Call, refusal: Refusal, message: Option<String>) -> HandlerResult {
+    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(Codes::new(ctx, call).of(Some(refusal)));
+    call.encode(&response.with_error_message(message.map(StrBytes::from_string)))
 }
 
 fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRequest {

@@ -120,7 +120,11 @@ impl Accepts {
             Self::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
             Self::Endpoint => "an OTLP/HTTP URL, such as http://localhost:4318; https is not supported".to_owned(),
             Self::Ratio => "a number from 0 to 1, such as 0.1".to_owned(),
-            Self::Words(words) => format!("{}, or both with a comma between them", one_of(words)),
+            Self::Words(words) => format!(
+                "{}, or {} with a comma between them",
+                one_of(words),
+                if words.len() > 2 { "several" } else { "both" }
+            ),
             Self::Topics => {
                 "name, partitions and configs for each, or in one line orders:6,audit:1:1:compact".to_owned()
             }

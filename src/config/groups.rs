@@ -76,6 +76,10 @@ impl Groups {
         ]
     }
 
+    pub fn offers_consumer_protocol(&self) -> bool {
+        self.protocols.iter().any(|protocol| protocol == "consumer")
+    }
+
     /// An empty list of assignors counts as the default.
     pub fn policy(&self) -> ConsumerPolicy {
         let first = self.consumer_assignors.first().and_then(|name| Assignor::named(name));

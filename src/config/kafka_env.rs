@@ -42,10 +42,10 @@ pub(super) fn add(
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }
-    // The overrides cannot name hosts here, and without them a limit of 0 would cut their clients down too.
+    // Without its overrides, a limit of 0 would cut their clients down too.
     let overrides = given.get("max.connections.per.ip.overrides");
-    let names_hosts = overrides.is_some_and(|it| address_limits(&unquoted(it.value).into()).is_err());
-    if names_hosts && let Some(limit) = given.remove("max.connections.per.ip") {
+    let are_invalid = overrides.is_some_and(|it| address_limits(&unquoted(it.value).into()).is_err());
+    if are_invalid && let Some(limit) = given.remove("max.connections.per.ip") {
         match unquoted(limit.value) {
             "0" => sources.notes.push(format!("{} is ignored, as its overrides are", limit.name)),
             _ => drop(given.insert("max.connections.per.ip".to_owned(), limit)),
@@ -71,8 +71,12 @@ pub(super) fn add(
     sources.entries.extend(kafka_listeners::entries(vars)?);
     let mut scoped = Scoped::new(given, kafka_listeners::renamed(vars)?);
     for listener in scoped.listeners() {
-        if let Some(variable) = scoped.take(Some(&listener), "max.connections") {
-            take_or_warn(&variable, &format!("listeners.{listener}.max_connections"), sources);
+        for (property, key) in
+            [("max.connections", "max_connections"), ("max.connection.creation.rate", "max_connections_per_second")]
+        {
+            if let Some(variable) = scoped.take(Some(&listener), property) {
+                take_or_warn(&variable, &format!("listeners.{listener}.{key}"), sources);
+            }
         }
     }
     security.map_or(Ok(()), |security| kafka_security::add(&mut scoped, security, sources))?;

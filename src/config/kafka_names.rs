@@ -46,16 +46,21 @@ const LENIENT: &[&str] = &[
     "fetch.max.bytes",
     "group.consumer.assignors",
     "group.consumer.m",
+    "group.coordinator.",
     "group.share.",
     "log.cleaner.dedupe.",
     "log.cleaner.io.",
+    "max.connection.creation.",
     "max.connections.per.ip",
     "max.incremental.",
     "max.request.",
+    "producer.id.expiration.check.",
+    "quota.window.",
     "sasl.oauthbearer.clock.",
     "sasl.oauthbearer.jwks.endpoint.refresh.",
     "ssl.enabled.protocols",
     "telemetry.",
+    "transaction.remove.",
 ];
 
 pub(super) fn is_lenient(property: &str) -> bool {
@@ -82,6 +87,8 @@ const IGNORED: &[&str] = &[
     "node.id",
     "process.roles",
     "schema.registry.url",
+    // A transaction is aborted at its deadline, which is as early as any interval could ask for.
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     "unclean.leader.election.enable",
     "version",
 ];

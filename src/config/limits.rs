@@ -1,9 +1,9 @@
 //! Keeps limits that depend on each other consistent.
 
-use super::ConfigError;
 use super::sources::Origin;
 use super::table::range;
 use super::values::Values;
+use super::{ConfigError, Net};
 
 /// Each row has an upper limit, a lower limit, and the margin to add when the upper one is raised automatically. The
 /// order matters, because raising one limit can raise the next.
@@ -12,6 +12,13 @@ const PAIRS: &[(&str, &str, i64)] = &[
     ("net.request_memory_bytes", "net.max_request_bytes", 0),
     ("groups.max_session_timeout_ms", "groups.min_session_timeout_ms", 0),
 ];
+
+impl Net {
+    /// For how long an idle client saves up its quota. The newest of Kafka's windows has only just begun.
+    pub fn quota_burst_ms(&self) -> i64 {
+        (self.quota_windows - 1).max(1) * self.quota_window_seconds * 1_000
+    }
+}
 
 /// Resolves each conflict by moving the limit that the user did not set.
 ///

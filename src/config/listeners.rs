@@ -26,6 +26,8 @@ pub struct Listener {
     pub max_reauth_ms: Option<i64>,
     /// It applies in addition to `net.max_connections`.
     pub max_connections: Option<usize>,
+    /// It applies in addition to `net.max_connections_per_second`.
+    pub max_connections_per_second: Option<i64>,
 }
 
 impl Listener {
@@ -98,6 +100,7 @@ impl Listeners {
             oauth: None,
             max_reauth_ms: None,
             max_connections: None,
+            max_connections_per_second: None,
             bind: HostPort::new("127.0.0.1", 0),
             advertised: Advertised { host: "localhost".to_owned(), port: None },
             tls: None,

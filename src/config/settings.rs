@@ -1,6 +1,5 @@
 //! Declares every setting, in the order that `oncelog config` prints. The top of `mod.rs` explains a row.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::accepts::Accepts::{
@@ -251,12 +250,16 @@ settings! {
         // An unused transactional id expires after this time (T-612).
         id_expiration_ms: i64, ms(1, YEARS), kafka "transactional.id.expiration.ms",
             "idle time after which a transactional id expires";
+        id_check_interval_ms: i64, ms(1, YEARS), kafka "transaction.remove.expired.transaction.cleanup.interval.ms",
+            "interval between checks for expired ids, if it is shorter than groups.offsets_retention_check_interval_ms";
         max_ids: usize = 1_000_000, count("ids", 1, INT), "maximum number of transactional ids";
     }
 
     /// Limits of consumer groups (G-402).
     [groups: Groups] {
         max_groups: usize = 1_000_000, count("groups", 1, INT), "maximum number of consumer groups";
+        protocols: Vec<String>, Words(&["classic", "consumer", "share", "streams"]),
+            kafka "group.coordinator.rebalance.protocols", "without consumer, group.protocol=consumer is refused; the other words have no effect";
         min_session_timeout_ms: i32, ms(1, INT), kafka "group.min.session.timeout.ms",
             "minimum session.timeout.ms that a consumer may request";
         max_session_timeout_ms: i32, ms(1, INT), kafka "group.max.session.timeout.ms",
@@ -333,6 +336,8 @@ settings! {
         // A partition drops an idle producer's sequence numbers after this time (T-611).
         id_expiration_ms: i64, ms(1, YEARS), kafka "producer.id.expiration.ms",
             "idle time after which a partition drops a producer's state";
+        id_check_interval_ms: i64, ms(1, YEARS), kafka "producer.id.expiration.check.interval.ms",
+            "interval between checks for such producers";
         max_ids: usize = 1_000_000, count("ids", 1, INT), "maximum number of producer ids tracked per partition";
     }
 
@@ -343,8 +348,13 @@ settings! {
             "maximum number of connections on all listeners";
         max_connections_per_ip: usize = 1_000_000, count("connections", 1, INT),
             "maximum number of connections per IP address";
-        max_connections_by_ip: Vec<(IpAddr, usize)> = "", Parsed(Syntax::AddressLimits),
-            "exceptions to net.max_connections_per_ip";
+        max_connections_by_ip: Vec<(String, usize)> = "", Parsed(Syntax::AddressLimits),
+            "exceptions to net.max_connections_per_ip; 0 refuses the address; names are resolved at startup";
+        max_connections_per_second: i64, count("connections", 1, INT), kafka "max.connection.creation.rate",
+            "rate at which all listeners together accept connections";
+        quota_windows: i64, count("windows", 1, 1_000), kafka "quota.window.num",
+            "an idle client saves up its quota for all of these windows but one";
+        quota_window_seconds: i64, count("seconds", 1, 3_600), kafka "quota.window.size.seconds", "length of such a window";
         max_unauthenticated_bytes: usize = 65_536, bytes(1_024, INT), "maximum request size before authentication";
         authentication_timeout_ms: i64 = 10_000, ms(1, INT), "time limit for the TLS and SASL handshakes";
         // The maximum size of a request frame (V-101).

@@ -86,7 +86,7 @@ impl Syntax {
             Self::Jwks => "a path, or an http or https URL",
             Self::Names => "names with commas between them",
             Self::CertificateHosts => "host names or IP addresses, such as kafka,10.0.0.7",
-            Self::AddressLimits => "IP addresses with their limits, such as 10.0.0.7:500,[::1]:50",
+            Self::AddressLimits => "addresses or host names with their limits, such as 10.0.0.7:500,[::1]:50,etl:9",
             Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
             Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
             Self::Acls => {
@@ -154,10 +154,11 @@ pub(super) fn certificate_hosts(value: &Value) -> Result<Vec<String>, String> {
     list(value, ',')?.iter().map(|host| certificate_host(host)).collect()
 }
 
-pub(super) fn address_limits(value: &Value) -> Result<Vec<(IpAddr, usize)>, String> {
+pub(super) fn address_limits(value: &Value) -> Result<Vec<(String, usize)>, String> {
     let limit = |item: &str| {
         let (address, limit) = item.rsplit_once(':')?;
-        Some((address.trim().trim_matches(['[', ']']).parse().ok()?, limit.trim().parse().ok()?))
+        let host = certificate_host(address.trim().trim_matches(['[', ']'])).ok()?;
+        Some((host, limit.trim().parse().ok()?))
     };
     list(value, ',')?.iter().map(|item| limit(item).ok_or_else(|| format!("{item:?} is not ADDRESS:LIMIT"))).collect()
 }

@@ -1,6 +1,5 @@
 //! The value and origin of every setting after the sources are merged, and their conversion to the fields' types.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use figment::value::{Empty, Value};
@@ -83,7 +82,7 @@ from_value! {
     i16 | i32 | i64 | u32 | u64 | usize => |value| whole(value)?.try_into().ok(),
     String | PathBuf => |value| value.as_str().map(Self::from),
     Vec<String> => |value| syntax::list(value, ',').ok(),
-    Vec<(IpAddr, usize)> => |value| syntax::address_limits(value).ok(),
+    Vec<(String, usize)> => |value| syntax::address_limits(value).ok(),
     HostPort => |value| value.as_str()?.parse().ok(),
     ConsoleBind => |value| Some(HostPort::from_value(value).map_or(Self::Off, Self::IfFree)),
     Endpoint => |value| Self::read(value.as_str()?),

@@ -1,4 +1,4 @@
-//! Limits on the connections from one address, and on the connections that have not authenticated yet.
+//! Limits on the connections from one address, on the rate of new ones, and on those that have not authenticated yet.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use crate::api::service::Peer;
 use crate::auth;
 use crate::engine::SortedMap;
+use crate::engine::quota::Usage;
 
 /// An unauthenticated connection is not closed to make room for another before it is this old.
 const GRACE: Duration = Duration::from_millis(250);
@@ -24,11 +25,11 @@ pub(super) struct AddressCounts(Mutex<SortedMap<IpAddr, usize>>);
 pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
 
 impl AddressCounts {
-    /// Counts a connection, or returns `None` if the address already has `limit` of them. 0 means no limit.
+    /// Counts a connection, or returns `None` if the address already has `limit` of them.
     pub(super) fn count(self: &Arc<Self>, address: IpAddr, limit: usize) -> Option<AddressPermit> {
         let (address, mut all) = (address.to_canonical(), self.0.lock());
         let open = all.entry(address).or_default();
-        (limit == 0 || *open < limit).then(|| {
+        (*open < limit).then(|| {
             *open += 1;
             AddressPermit(Arc::clone(self), address)
         })
@@ -41,6 +42,29 @@ impl Drop for AddressPermit {
         if let Some(open @ 2..) = all.remove(&self.1) {
             all.insert(self.1, open - 1);
         }
+    }
+}
+
+/// Measures new connections against a rate, with the allowance for bursts that quotas have.
+pub(super) struct ConnectionRate {
+    per_second: i64,
+    usage: Mutex<Usage>,
+    began: Instant,
+}
+
+impl ConnectionRate {
+    pub(super) fn new(per_second: i64, burst_ms: i64) -> Self {
+        Self { per_second, usage: Mutex::new(Usage::new(burst_ms)), began: Instant::now() }
+    }
+
+    /// Counts a connection, and returns how long it must wait.
+    pub(super) fn count(&self) -> Duration {
+        let now_ms = i64::try_from(self.began.elapsed().as_millis()).unwrap_or(i64::MAX);
+        Duration::from_millis(self.usage.lock().charge(0, self.per_second, 1, now_ms).unsigned_abs().into())
+    }
+
+    pub(super) const fn per_second(&self) -> i64 {
+        self.per_second
     }
 }
 

@@ -144,7 +144,7 @@ impl ConnectionLog {
         }
     }
 
-    pub(super) fn full(&self, listener: &str, setting: &str, connections: usize) {
+    pub(super) fn full(&self, listener: &str, setting: &str, connections: impl std::fmt::Display) {
         if let Some(silenced) = self.should_log("full", Instant::now()) {
             tracing::warn!(listener, silenced, "new connections wait: {setting} is {connections}");
         }

@@ -2,6 +2,7 @@
 
 use crate::config::{Config, ListenerName, Net};
 use crate::wire::frame::FrameLimits;
+use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
 
 /// This allows the most elements that may be decoded, in a frame of the greatest length.
@@ -28,6 +29,10 @@ pub struct NetLimits {
     pub linger: Duration,
     /// The listeners that have their own limit of connections.
     pub of_listeners: Vec<(ListenerName, usize)>,
+    /// The listeners that have their own rate of new connections.
+    pub rates_of_listeners: Vec<(ListenerName, i64)>,
+    /// `net.max_connections_by_ip`, with its names resolved.
+    pub of_addresses: Vec<(IpAddr, usize)>,
     /// How long requests in flight may take to finish at shutdown.
     pub drain: Duration,
 }
@@ -50,6 +55,12 @@ impl NetLimits {
                 .iter()
                 .filter_map(|(name, it)| Some((name.clone(), it.max_connections?)))
                 .collect(),
+            rates_of_listeners: config
+                .listeners
+                .iter()
+                .filter_map(|(name, it)| Some((name.clone(), it.max_connections_per_second?)))
+                .collect(),
+            of_addresses: resolved(&config.net.max_connections_by_ip),
             max_ahead: 16,
             decoded_bytes: config.memory.decoding_bytes,
             frame_timeout: Duration::from_secs(30),
@@ -57,6 +68,12 @@ impl NetLimits {
             linger: Duration::from_millis(500),
             drain: Duration::from_secs(3),
         }
+    }
+
+    /// How many connections this address may have.
+    pub(super) fn of_address(&self, address: IpAddr) -> usize {
+        let exception = self.of_addresses.iter().find(|(ip, _)| *ip == address.to_canonical());
+        exception.map_or(self.config.max_connections_per_ip, |(_, limit)| *limit)
     }
 
     /// The most that handling one request may allocate. Such a request has the budget for decoding to itself.
@@ -84,4 +101,15 @@ impl NetLimits {
     pub(super) fn frame_time(&self, length: usize) -> Duration {
         self.frame_timeout + Duration::from_secs(u64::try_from(length >> 20).unwrap_or(u64::MAX))
     }
+}
+
+fn resolved(limits: &[(String, usize)]) -> Vec<(IpAddr, usize)> {
+    let mut all = Vec::new();
+    for (host, limit) in limits {
+        match (host.as_str(), 0).to_socket_addrs() {
+            Ok(addresses) => all.extend(addresses.map(|address| (address.ip().to_canonical(), *limit))),
+            Err(error) => tracing::warn!("net.max_connections_by_ip does not apply to {host}: {error}"),
+        }
+    }
+    all
 }

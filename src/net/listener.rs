@@ -1,6 +1,6 @@
 //! Accepts connections within the limits, and drains them at shutdown.
 
-use super::admission::{AddressCounts, AddressPermit, LoginSlot, LoginSlots};
+use super::admission::{AddressCounts, AddressPermit, ConnectionRate, LoginSlot, LoginSlots};
 use super::budget::RequestBudget;
 use super::close::{CloseReason, ConnectionDenial, ConnectionLog};
 use super::connection;
@@ -36,12 +36,16 @@ pub struct Network {
     connections: AtomicU64,
     connection_permits: Arc<Semaphore>,
     listener_permits: Vec<(ListenerName, usize, Arc<Semaphore>)>,
+    /// The rate of the broker, which has no name, and those of listeners.
+    rates: Vec<(Option<ListenerName>, ConnectionRate)>,
     addresses: Arc<AddressCounts>,
     login_slots: Arc<LoginSlots>,
 }
 
 impl Network {
     pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: NetLimits) -> Arc<Self> {
+        let of_listeners = limits.rates_of_listeners.iter().map(|(name, rate)| (Some(name.clone()), *rate));
+        let rates = of_listeners.chain([(None, limits.config.max_connections_per_second)]);
         Arc::new(Self {
             service,
             observer,
@@ -51,6 +55,9 @@ impl Network {
                 .of_listeners
                 .iter()
                 .map(|(name, most)| (name.clone(), *most, Semaphore::new(*most).into()))
+                .collect(),
+            rates: rates
+                .map(|(name, rate)| (name, ConnectionRate::new(rate, limits.config.quota_burst_ms())))
                 .collect(),
             addresses: Arc::default(),
             login_slots: LoginSlots::new(limits.max_unauthenticated()),
@@ -94,6 +101,16 @@ impl Network {
             None => None,
         };
         [own, acquire(&self.connection_permits, "net.max_connections", self.limits.config.max_connections).await]
+    }
+
+    /// Waits until the rates of new connections allow one more on this listener.
+    async fn pace(&self, listener: &ListenerName) {
+        let rates = self.rates.iter().filter(|(name, _)| name.as_ref().is_none_or(|name| name == listener));
+        let longest = rates.map(|(_, rate)| (rate.count(), rate.per_second())).max();
+        if let Some((wait, per_second)) = longest.filter(|(wait, _)| !wait.is_zero()) {
+            self.log.full(listener.as_str(), "max_connections_per_second", per_second);
+            tokio::time::sleep(wait).await;
+        }
     }
 
     fn closed(&self, peer: &Peer, reason: &CloseReason) {
@@ -207,14 +224,13 @@ async fn accept(
     loop {
         let (stream, address) = listener.accept().await?;
         let stream = net.register(stream)?;
-        let (peer, settings) = (net.peer(&stream, address, name), &net.limits.config);
-        let exception = settings.max_connections_by_ip.iter().find(|(ip, _)| *ip == address.ip().to_canonical());
-        let limit = exception.map_or(settings.max_connections_per_ip, |(_, limit)| *limit);
+        let (peer, limit) = (net.peer(&stream, address, name), net.limits.of_address(address.ip()));
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);
             net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
             continue;
         };
+        net.pace(name).await;
         let slot = match security {
             Security { tls: None, sasl: None } => {
                 let (permit, has_waited) = noting_wait(net.connection_permit(name)).await;

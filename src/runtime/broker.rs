@@ -96,7 +96,7 @@ impl Broker {
             responses: ResponseMemory::of(memory.answer_bytes),
             fetches: FetchSessions::of(memory.session_bytes, config.net.max_fetch_sessions),
             denials: Denials::default(),
-            throttling: Throttling::default(),
+            throttling: Throttling::new(config.net.quota_burst_ms()),
             client_reports: Mutex::default(),
             connected: Arc::default(),
             codec_pool: CodecPool::of(memory.unpacking_bytes),

@@ -24,7 +24,7 @@ use crate::runtime::messages::{PartitionConfig, PartitionMessage};
 use crate::runtime::partition::lifecycle::Lifecycle;
 use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::ownerless::reply_gone;
-use crate::runtime::partition::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS, excludes_transactions, is_full};
+use crate::runtime::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
 use crate::runtime::partition::published::{Availability, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::rounds::Urgency;
@@ -567,7 +567,7 @@ impl Partitions {
     /// Producers expire only in a turn, and those of an idle partition count against the limit of all.
     pub fn expire_producers(&self, idle_ms: i64, router: &Router) -> bool {
         let is_full = is_full(&self.settings.producers, self.settings.config.memory.state_bytes);
-        let is_due = idle_ms >= if is_full { EXPIRY_AT_LIMIT_MS } else { EXPIRY_MS };
+        let is_due = idle_ms >= expiry_interval_ms(self.settings.config.producers.id_check_interval_ms, is_full);
         if is_due {
             let with_producers = self.all().into_iter().filter(|(_, slot)| slot.shared.producers() > 0);
             with_producers.for_each(|(part, _)| self.send_bulk(part, PartitionMessage::Load, router));

@@ -14,12 +14,18 @@ use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::Reply;
 use crate::runtime::warnings::WarningLog;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Throttling {
     usage: Mutex<Usage>,
     /// Its keys are random, so a client cannot choose an id that shares the account of another.
     hasher: RandomState,
     log: WarningLog,
+}
+
+impl Throttling {
+    pub(super) fn new(burst_ms: i64) -> Self {
+        Self { usage: Mutex::new(Usage::new(burst_ms)), hasher: RandomState::new(), log: WarningLog::default() }
+    }
 }
 
 /// The quota that applies to one request.

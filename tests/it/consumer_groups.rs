@@ -180,3 +180,11 @@ fn the_brokers_settings_limit_assignors_members_and_migration() {
     client.join("classic", "consumer", &crate::raw::groups::reads("t"));
     assert_eq!(client.beats(&with("a", "range").with_group_id(text("classic").into())).0, 69, "GROUP_ID_NOT_FOUND");
 }
+
+#[test]
+fn the_protocol_can_be_switched_off() {
+    let broker = TestBroker::with(|config| config.groups.protocols = vec!["classic".to_owned()]);
+    let refused = broker.connect().call(1, &joining("a", &["t"]));
+    assert_eq!(refused.error_code, 35);
+    assert!(refused.error_message.unwrap().contains("groups.protocols"));
+}

@@ -133,6 +133,7 @@ fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Opt
 /// `key` is `listeners.NAME`.
 fn listener(open: &mut Listener, key: &str, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
     open.max_connections = values.get(&format!("{key}.max_connections"))?;
+    open.max_connections_per_second = values.get(&format!("{key}.max_connections_per_second"))?;
     let protocol: Option<String> = values.get(&format!("{key}.protocol"))?;
     let protocol = protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
     let check_unused = |part: &str, protocols: &str| {

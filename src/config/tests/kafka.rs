@@ -18,6 +18,11 @@ fn a_property_takes_effect_and_a_bad_value_only_warns() {
         ("KAFKA_GROUP_CONSUMER_ASSIGNORS", "range", "groups.consumer_assignors"),
         ("KAFKA_FETCH_MAX_BYTES", "4096", "net.max_fetch_bytes"),
         ("KAFKA_MAX_CONNECTIONS_PER_IP", "9", "net.max_connections_per_ip"),
+        ("KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES", "etl:9,[::1]:0", "net.max_connections_by_ip"),
+        ("KAFKA_MAX_CONNECTION_CREATION_RATE", "9", "net.max_connections_per_second"),
+        ("KAFKA_QUOTA_WINDOW_NUM", "3", "net.quota_windows"),
+        ("KAFKA_GROUP_COORDINATOR_REBALANCE_PROTOCOLS", "classic,consumer,share", "groups.protocols"),
+        ("KAFKA_PRODUCER_ID_EXPIRATION_CHECK_INTERVAL_MS", "500", "producers.id_check_interval_ms"),
     ] {
         assert_eq!(shown(&env(&[&format!("{variable}={good}")]).unwrap(), key), format!("{good} (env {variable})"));
         let bad = env(&[&format!("{variable}=-x")]).unwrap();
@@ -32,6 +37,7 @@ fn a_listener_has_properties_of_its_own() {
         "KAFKA_LISTENERS=IN_SIDE://:1,OUT://:2",
         "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=IN_SIDE:SASL_PLAINTEXT,OUT:SASL_SSL",
         "KAFKA_LISTENER_NAME_IN__SIDE_MAX_CONNECTIONS=5",
+        "KAFKA_LISTENER_NAME_OUT_MAX_CONNECTION_CREATION_RATE=7",
         "KAFKA_LISTENER_NAME_OUT_SASL_ENABLED_MECHANISMS=OAUTHBEARER",
         "KAFKA_LISTENER_NAME_OUT_OAUTHBEARER_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=https://idp/keys",
         "KAFKA_LISTENER_NAME_OUT_OAUTHBEARER_CONNECTIONS_MAX_REAUTH_MS=9000",
@@ -43,6 +49,7 @@ fn a_listener_has_properties_of_its_own() {
     let config = config.unwrap().config;
     let at = |port| config.listeners.iter().find(|(_, listener)| listener.bind.port == port).unwrap().1.clone();
     assert_eq!((at(1).max_connections, at(1).oauth, at(1).max_reauth_ms), (Some(5), None, None));
+    assert_eq!([1, 2].map(|port| at(port).max_connections_per_second), [None, Some(7)]);
     let (tls, oauth) = (at(2).tls.unwrap(), at(2).oauth.unwrap());
     assert_eq!((at(2).max_connections, at(2).max_reauth_ms, oauth.issuer.as_deref()), (None, Some(9000), Some("idp")));
     assert_eq!((tls.own.key.source, tls.versions), (Source::File("out.p12".into()), vec!["TLSv1.3".to_owned()]));
@@ -142,7 +149,7 @@ fn what_a_release_has_ignored_changes_nothing_if_it_cannot_be_used() {
         (admin, "KAFKA_SSL_CIPHER_SUITES=TLS_RSA_WITH_AES_128_CBC_SHA KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.1"),
         (
             "KAFKA_LISTENERS=PLAINTEXT://:1",
-            "KAFKA_MAX_CONNECTIONS_PER_IP=0 KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES=app:9",
+            "KAFKA_MAX_CONNECTIONS_PER_IP=0 KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES=app",
         ),
     ] {
         let with =

@@ -132,7 +132,7 @@ fn filters_select_entities() {
 ///
 #[test]
 fn throttle_times() {
-    let mut usage = Usage::default();
+    let mut usage = Usage::new(10_000);
     for (why, account, rate, bytes, now_ms, throttle_ms) in [
         ("ten seconds are free", 1, 1_000, 10_000, 0, 0),
         ("the excess is waited for", 1, 1_000, 500, 0, 500),
@@ -150,7 +150,7 @@ fn throttle_times() {
 
 #[test]
 fn many_client_ids_neither_grow_the_table_nor_clear_a_debt() {
-    let mut usage = Usage::default();
+    let mut usage = Usage::new(10_000);
     assert_eq!(usage.charge(0, 1_000, 60_000, 0), 50_000);
     for account in (1..).take(2 * MAX_ACCOUNTS) {
         usage.charge(account, 1_000, 100, 0);

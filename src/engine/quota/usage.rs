@@ -2,8 +2,6 @@
 
 use crate::engine::{SortedMap, SortedSet};
 
-/// A client that was idle may use this much of its quota at once. Kafka's eleven windows of a second allow the same.
-const BURST_NS: i128 = 10 * NS_PER_SECOND;
 const NS_PER_SECOND: i128 = 1_000_000_000;
 const NS_PER_MS: i128 = 1_000_000;
 
@@ -22,13 +20,20 @@ struct Account {
 ///
 /// When the table is full, the account that is settled first makes room. A settled account equals a new one, so nothing
 /// is lost until more than [`MAX_ACCOUNTS`] are active, and then those that are furthest over their quota stay.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Usage {
+    burst_ns: i128,
     accounts: SortedMap<u64, Account>,
     by_settled: SortedSet<(i128, u64)>,
 }
 
 impl Usage {
+    /// A client that was idle may use `burst_ms` of its quota at once.
+    pub fn new(burst_ms: i64) -> Self {
+        let burst_ns = i128::from(burst_ms).saturating_mul(NS_PER_MS);
+        Self { burst_ns, accounts: SortedMap::new(), by_settled: SortedSet::new() }
+    }
+
     /// Counts `bytes`, and returns for how many milliseconds the client must pause to be within its quota again.
     ///
     /// An account starts afresh when its rate changes, so a quota that was too low by mistake leaves no debt.
@@ -41,7 +46,7 @@ impl Usage {
         if bytes > 0 {
             self.put(key, Account { settled_at_ns, bytes_per_second });
         }
-        let over_ns = settled_at_ns.saturating_sub(now_ns).saturating_sub(BURST_NS).max(0);
+        let over_ns = settled_at_ns.saturating_sub(now_ns).saturating_sub(self.burst_ns).max(0);
         i32::try_from(over_ns.div_euclid(NS_PER_MS)).unwrap_or(i32::MAX)
     }
 

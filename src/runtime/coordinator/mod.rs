@@ -387,8 +387,10 @@ impl Coordinator {
         steps.extend(self.retiring.drain(..).map(|(part, decision_id)| Step::RetireMarker(decision_id, part)));
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
+            let config = &self.settings.config;
+            let interval_ms = config.groups.offsets_retention_check_interval_ms;
             self.next_upkeep_mono_ms =
-                now.mono_ms.saturating_add(self.settings.config.groups.offsets_retention_check_interval_ms);
+                now.mono_ms.saturating_add(interval_ms.min(config.transactions.id_check_interval_ms));
             if !self.state.is_sweeping() {
                 self.state.begin_sweep();
             }

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
 use super::checkpoint::UnverifiedBytes;
-use super::producer_count::EXPIRY_MS;
 use super::published::{Availability, Published, SharedPartition};
 use super::traffic::TrafficCounter;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
@@ -88,6 +87,7 @@ impl PartitionOwner {
         shared.set_producers(engine.producer_count());
         let producers = super::producer_count::ProducerCount::new(&settings.producers, 0);
         let traffic = TrafficCounter::of(settings.events.metrics(), &source.topic.name);
+        let next_expiry_mono_ms = now.mono_ms.saturating_add(settings.config.producers.id_check_interval_ms);
         let mut owner = Self {
             part,
             engine,
@@ -106,7 +106,7 @@ impl PartitionOwner {
             postponed: None,
             traffic,
             last_turn: now,
-            next_expiry_mono_ms: now.mono_ms.saturating_add(EXPIRY_MS),
+            next_expiry_mono_ms,
         };
         // This process now writes to the files, so a reload must verify them as it would after a crash.
         owner.source.clean = false;

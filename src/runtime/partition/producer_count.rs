@@ -6,10 +6,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// A producer's entry in one partition, with its share of a snapshot.
 const PRODUCER_BYTES: usize = 1 << 10;
 
-/// The interval between a partition's checks for idle producers.
-pub const EXPIRY_MS: i64 = 600_000;
-/// The same interval while the partition is at its producer limit.
-pub const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
+/// The longest interval between checks for idle producers at a limit of producers.
+const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
+
+/// The interval between checks for idle producers.
+pub fn expiry_interval_ms(configured_ms: i64, is_at_limit: bool) -> i64 {
+    if is_at_limit { configured_ms.min(EXPIRY_AT_LIMIT_MS) } else { configured_ms }
+}
 
 /// Whether the total leaves no room for more transactional producers. They may go a quarter beyond the limit, so that
 /// idempotent ones cannot shut them out.

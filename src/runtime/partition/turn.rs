@@ -13,7 +13,7 @@ mod failed_write;
 
 use smallvec::SmallVec;
 
-use super::producer_count::{EXPIRY_AT_LIMIT_MS, EXPIRY_MS};
+use super::producer_count::expiry_interval_ms;
 use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
@@ -371,9 +371,10 @@ impl PartitionOwner {
 
     fn expire_producers(&mut self, now: Now) {
         let at_limit = self.engine.is_at_limit(self.max_producers());
-        let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
+        let usual_ms = self.settings.config.producers.id_check_interval_ms;
+        let early_ms = usual_ms - expiry_interval_ms(usual_ms, at_limit);
         if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
-            self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);
+            self.next_expiry_mono_ms = now.mono_ms.saturating_add(usual_ms);
             self.engine.expire(now, self.settings.config.producers.id_expiration_ms);
             self.shared.set_producers(self.engine.producer_count());
         }

@@ -1,6 +1,7 @@
 //! Limits on connections, before and after they have authenticated.
 
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::MetadataRequest;
 
@@ -63,6 +64,22 @@ fn an_address_has_only_so_many_connections() {
     await_log(&server, "net.max_connections_per_ip");
     drop(first);
     served();
+}
+
+#[test]
+fn an_exception_may_name_a_host_and_refuse_it() {
+    let server = serve(&["net.max_connections_by_ip=localhost:0"]);
+    assert_closed(server.connect());
+    await_log(&server, "net.max_connections_per_ip");
+}
+
+#[test]
+fn connections_beyond_the_rate_wait_and_are_served() {
+    let server = serve(&["listeners.external.max_connections_per_second=10", "net.quota_windows=2"]);
+    let began = Instant::now();
+    let mut clients: Vec<Client> = (0..20).map(|_| server.connect()).collect();
+    assert!(clients.iter_mut().all(is_served));
+    assert!(began.elapsed() >= Duration::from_millis(900), "ten are the burst, and ten more take a second");
 }
 
 #[test]
