@@ -61,6 +61,12 @@ pub enum Bug {
     ExpiredLockFinishes,
     /// A change of a share group's window wakes no fetch.
     WindowWakesNobody,
+    /// A record that waits for its dead letter is stored as done.
+    DeadRecordsStoredAsDone,
+    /// A batch of dead letters is appended although its producer id is not stored.
+    ShipmentNotStored,
+    /// A batch of dead letters whose result is unknown is sent again under a new producer id.
+    ShipmentNotRepeated,
     /// A partition goes to its next member while the previous one is still revoking it.
     RevokedPartitionReassigned,
     /// What a member is assigned within a group epoch is not stored.
@@ -161,12 +167,15 @@ pub const OF_FAILURES: [(Bug, &str); 3] = [
 ];
 
 /// The bugs that the runs with share groups and consumer groups must find.
-pub const OF_GROUPS: [(Bug, &str); 8] = [
+pub const OF_GROUPS: [(Bug, &str); 11] = [
     (Bug::AcknowledgmentNotStored, "acknowledgment-not-stored"),
     (Bug::AbortedRecordsOffered, "aborted-records-offered"),
     (Bug::GapsAcquired, "gaps-acquired"),
     (Bug::ExpiredLockFinishes, "expired-lock-finishes"),
     (Bug::WindowWakesNobody, "window-wakes-nobody"),
+    (Bug::DeadRecordsStoredAsDone, "dead-records-stored-as-done"),
+    (Bug::ShipmentNotStored, "shipment-not-stored"),
+    (Bug::ShipmentNotRepeated, "shipment-not-repeated"),
     (Bug::RevokedPartitionReassigned, "revoked-partition-reassigned"),
     (Bug::AssignmentNotStored, "assignment-not-stored"),
     (Bug::LastRecordRemoved, "last-record-removed"),

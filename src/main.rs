@@ -13,7 +13,7 @@ use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedC
 use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Dependencies;
-use oncelog::{auth, client, clock, config, duration, engine, http, postgres, server, store, telemetry};
+use oncelog::{auth, client, clock, config, duration, engine, http, payload, postgres, server, store, telemetry};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
@@ -103,7 +103,7 @@ fn run() -> Result<(), Failure> {
         }
         Command::Txn(args) => {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
-            print(txn::run(&args, &admin, &operator))
+            print(txn::run(&args, &admin, &operator, &flags))
         }
         Command::Fault(args) => {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
@@ -121,11 +121,12 @@ fn run() -> Result<(), Failure> {
         }
         Command::Import(args) => print(args.run(&load(&flags)?.config)),
         Command::Produce(args) => print(args.run()),
-        Command::Consume(args) => args.run().map_err(Failure::System),
+        Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
         Command::Group(args) => print(args.run()),
         Command::User(args) => print(args.run()),
         Command::Acl(args) => print(args.run()),
+        Command::Quota(args) => print(args.run()),
         Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
         Command::Doctor(args) => {
             let cluster = load(&flags).map(|loaded| loaded.config.cluster);

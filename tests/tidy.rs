@@ -89,6 +89,7 @@ const LAYERS: &[Layer] = &[
             "http/console/files",
             "net",
             "client",
+            "payload",
             "auth",
             "api",
             "runtime",
@@ -136,6 +137,11 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &["kafka_protocol", "rusqlite"],
     },
     Layer {
+        part: "payload",
+        may_use: &["payload", "auth", "engine", "config"],
+        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
+    },
+    Layer {
         part: "client",
         may_use: &["client", "auth", "wire", "engine", "config", "clock"],
         may_not_hold: &["std::fs", "rusqlite"],
@@ -148,6 +154,7 @@ const LAYERS: &[Layer] = &[
             "auth/dev_certs",
             "engine",
             "client",
+            "payload",
             "http",
             "http/admin",
             "clock",
@@ -617,16 +624,19 @@ fn texts() -> impl Iterator<Item = (PathBuf, String)> {
 #[test]
 fn sources_and_docs_use_the_fields_words() {
     let retired = [
-        ("letter", "message, or character"),
+        ("letter", "message, or character, unless the file is about dead letters"),
         ("mailroom", "pending replies"),
         ("whoever", "the name of the thing"),
         ("anew", "again"),
     ];
+    let is_the_fields = |word: &str, text: &str| {
+        word == "letter" && text.to_lowercase().replace(['-', '_'], " ").contains("dead letter")
+    };
     let is_checked =
         |path: &Path| ["src", "docs", "README.md", "ARCHITECTURE.md"].iter().any(|top| path.starts_with(top));
     let mut wrong = Vec::new();
     for (path, text) in texts().filter(|(path, _)| is_checked(path)) {
-        for (word, better) in retired.iter().filter(|(word, _)| holds(&text, word)) {
+        for (word, better) in retired.iter().filter(|(word, _)| holds(&text, word) && !is_the_fields(word, &text)) {
             wrong.push(format!("{}: `{word}`: write {better}", path.display()));
         }
     }

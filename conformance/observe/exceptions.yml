@@ -105,6 +105,12 @@ at_rest:
     panel: Deliveries to share groups
     reason: the load has no share group
   - dashboard: consumers
+    panel: Records that share groups gave up
+    reason: the load has no share group
+  - dashboard: consumers
+    panel: Dead letters not written yet
+    reason: the load has no share group
+  - dashboard: consumers
     panel: Fetch sessions evicted
     reason: the cache holds a thousand sessions, and the load opens a few
   - dashboard: consumers

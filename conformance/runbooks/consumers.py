@@ -1,6 +1,6 @@
 """Alerts about consumer groups."""
 
-from confluent_kafka import Producer
+from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
 
 import load
 from stage import Stage
@@ -35,6 +35,30 @@ def falling_behind(stage: Stage) -> None:
     reader.close()
 
 
+def records_dropped(stage: Stage) -> None:
+    """A worker rejects every job, and its group has no dead-letter topic."""
+    service = stage.broker()
+    load.make_topic(service.address, "jobs", 1)
+    client = {"bootstrap.servers": service.address, **load.QUIET}
+    writer = Producer({**client, "linger.ms": 0})
+    worker = ShareConsumer({**client, "group.id": "workers", "share.acknowledgement.mode": "explicit"})
+    worker.subscribe(["jobs"])
+
+    def application() -> None:
+        load.write(writer, "jobs", 1)
+        for job in worker.poll(0.5):
+            worker.acknowledge(job, AcknowledgeType.REJECT)
+        worker.commit_sync()
+
+    working = stage.work(application, 0.5)
+    stage.fires()
+    stage.follow()
+    stage.clears()
+    working.stop()
+    worker.close()
+
+
 SCENES = {
     "OncelogGroupFallingBehind": falling_behind,
+    "OncelogShareRecordsDropped": records_dropped,
 }

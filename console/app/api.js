@@ -24,7 +24,7 @@ let skew_ms = 0;
 export const now = () => Date.now() + skew_ms;
 
 /** @param {string} path @param {T.Query} query a list repeats its name */
-function relative(path, query) {
+export function relative(path, query) {
   const pairs = Object.entries(query).flatMap(([name, values]) => [values ?? ''].flat().filter((value) => value !== '').map((value) => `${name}=${encodeURIComponent(value)}`));
   return path.slice(1) + (pairs.length > 0 ? `?${pairs.join('&')}` : '');
 }

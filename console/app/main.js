@@ -12,6 +12,8 @@ import { Topic } from './pages/topic.js';
 import { Topics } from './pages/topics.js';
 import { Transaction } from './pages/transaction.js';
 import { Transactions } from './pages/transactions.js';
+import { Whole } from './pages/whole.js';
+import { setReadOnly } from './rights.js';
 import { go, Link, useRoute } from './router.js';
 import { Notice } from './ui/bits.js';
 import { Dialog } from './ui/dialog.js';
@@ -26,7 +28,8 @@ const NAV = [['topics', 'Topics'], ['groups', 'Groups'], ['transactions', 'Trans
 /** @param {Route} route */
 function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'topics') return second ? html`<${Topic} key=${second} name=${second} tab=${third} query=${query} />` : html`<${Topics} query=${query} />`;
-  if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} />` : html`<${Groups} query=${query} />`;
+  if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} />` : html`<${Groups} query=${query} />`;
+  if (first === 'transactions' && query.of) return html`<${Whole} key=${`${query.of} ${query.record}`} topic=${query.of} record=${query.record} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;
   if (first === 'access') return html`<${Access} query=${query} />`;
@@ -65,7 +68,8 @@ function Console() {
   }, []);
   useKeys({ 'g t': () => go(['topics']), 'g g': () => go(['groups']), 'g x': () => go(['transactions']), 'g c': () => go(['cluster']), '?': () => setOver('help') });
   if (problem?.status === 401) return html`<${SignIn} />`;
-  const held = broker?.counts.held_partitions ?? 0;
+  setReadOnly(broker?.read_only ?? false);
+  const held = broker?.counts.long_held_partitions ?? 0;
   return html`<a class="skip" href="#main" onClick=${(/** @type {Event} */ event) => { event.preventDefault(); document.querySelector('main')?.focus(); }}>To the content</a>
     <header class="top"><${Link} class="brand" to=${['topics']}>oncelog</${Link}>
       <nav aria-label="Pages">${NAV.map(([key, text]) => html`<${Link} to=${[key]} aria-current=${at === key ? 'page' : undefined}>${text}</${Link}>`)}</nav><span class="push"></span>

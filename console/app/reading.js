@@ -14,7 +14,7 @@ const READING_PX = 200;
 /** A followed list changes no more often than this. */
 const FOLLOW_MS = 400;
 
-/** @typedef {{ partition: string, from: string, search: string, view: string }} Wanted */
+/** @typedef {{ partition: string, from: string, search?: string, view?: string, producer?: number, until?: number }} Wanted */
 
 /** Keeps at most one request in flight, so responses stay in order. */
 class Reader {
@@ -29,40 +29,57 @@ class Reader {
   busy = false;
   outdated = false;
   closed = false;
+  /** Whether a search asks again by itself. A followed list is read again all the time, so its search does not. */
+  goesOn = true;
+  /** How many more rows the running search looks for. */
+  sought = 0;
 
   /** @param {string} topic @param {Wanted} wanted @param {() => void} changed */
   constructor(topic, wanted, changed) { this.topic = topic; this.wanted = wanted; this.changed = changed; }
 
-  again = () => { this.outdated = this.busy; if (!this.busy) this.read(null); };
-  more = () => { if (!this.busy && this.answer?.next) this.read(this.answer); };
+  again = () => { this.outdated = this.busy; if (!this.busy) this.begin(null); };
+  more = () => { if (!this.busy && this.answer?.next) this.begin(this.answer); };
+  stop = () => { this.sought = 0; this.changed(); };
   close = () => { this.closed = true; clearTimeout(this.timer); };
 
+  get searching() { return this.sought > 0 && !!this.answer?.next; }
+
   /** @param {T.Stretch | null} before what to go on from */
+  begin(before) {
+    this.sought = this.wanted.search && this.goesOn ? PAGE : 0;
+    this.read(before);
+    if (before) this.changed();
+  }
+
+  /** @param {T.Stretch | null} before */
   async read(before) {
     clearTimeout(this.timer);
     this.busy = true;
     try {
-      const page = await ask(`/v1/topics/${encodeURIComponent(this.topic)}/records`, { ...this.wanted, from: before?.next ?? this.wanted.from, limit: PAGE, cut: CUT });
+      const page = await ask(`/v1/topics/${encodeURIComponent(this.topic)}/records`, { ...this.wanted, from: before?.next ?? this.wanted.from, limit: this.sought || PAGE, cut: CUT });
+      this.sought = page.next ? Math.max(0, this.sought - page.items.length) : 0;
       this.answer = before ? joined(before, page, this.wanted.from === 'newest') : { ...page, dropped: 0 };
       this.problem = null;
       this.since_ms = Date.now();
     } catch (problem) {
       this.problem = /** @type {T.Problem} */ (problem);
+      if (!passing(this.problem)) this.sought = 0;
     }
     this.busy = false;
     if (this.closed) return;
     this.changed();
-    if (this.outdated) this.again(); else if (passing(this.problem)) this.retry(before);
+    if (this.outdated) this.again(); else if (passing(this.problem)) this.retry(before); else if (this.searching) this.read(this.answer);
   }
 
   /** @param {T.Stretch | null} before */
   retry(before) { this.timer = setTimeout(() => (document.hidden ? this.retry(before) : this.read(before)), RETRY_MS); }
 }
 
-/** @param {string} topic @param {Wanted} wanted @returns {T.Asked<T.Stretch> & { more: () => void }} */
-export function useLog(topic, wanted) {
+/** @param {string} topic @param {Wanted} wanted @returns {T.Asked<T.Stretch> & { more: () => void, stop: () => void, searching: boolean }} */
+export function useLog(topic, wanted, { live = false } = {}) {
   const [, draw] = useState(0);
   const reader = useMemo(() => new Reader(topic, wanted, () => draw((n) => n + 1)), [topic, ...Object.values(wanted)]);
+  reader.goesOn = !live;
   useEffect(() => { reader.again(); return reader.close; }, [reader]);
   return reader;
 }

@@ -3,7 +3,9 @@ import type { Content } from './template.js';
 
 export type { Content };
 
-export type Bytes = { size: number, text?: string, base64?: string, cut?: boolean, skipped?: number };
+export type Bytes = { size: number, text?: string, base64?: string, cut?: boolean, skipped?: number, schema?: Schema };
+/** Without a registry, only the id is known. */
+export type Schema = { id: number, format: string | null, decoded: Bytes | null, error: string | null };
 export type Header = { name: string, value: Bytes | null };
 export type Page<Each> = { total: number, items: Each[] };
 export type Client = { client_id: string | null, address: string };
@@ -13,20 +15,21 @@ export type Place = { topic: string, partition: number };
 export type Guarded = { denied?: string[] };
 
 export type Broker = Guarded & {
-  user: string | null, may_create_topics: boolean,
+  user: string | null, may_create_topics: boolean, may_delete_topics: boolean, dead_letter_prefix: string,
   version: string, revision: string, rustc: string, cluster_id: string, node_id: number, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string | null, marker_sync: string | null, cluster_mode: boolean,
   listeners: Listener[] | null, apis: { name: string, min: number, max: number }[],
   storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, scrub_enabled: boolean, scrub_finished_unix_ms: number | null, records_refused: boolean, cluster: BackEnds | null } | null,
-  counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, held_partitions: number, state_bytes?: number, state_limit_bytes?: number },
+  counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, long_held_partitions: number, state_bytes?: number, state_limit_bytes?: number },
 };
 export type ClusterMember = { node_id: number, role: 'leader' | 'follower', state: 'warm' | 'cold' | 'isolated' | 'joining', release: string, format: number, rack: string | null, addresses: string[], lag_ms: number };
 export type BackEnds = { format: number, members: ClusterMember[], journal_bytes: number, journal_limit_bytes: number, cache_bytes: number, cache_limit_bytes: number, cache_misses: number, lost_pieces: number, checkpoint_unix_ms: number | null };
 export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
 
-export type Setting = { name: string, value: string, source: string };
+export type Setting = { name: string, value: string, source: string, description?: string };
+export type Compaction = { state: 'unchecked' | 'waiting' | 'due' | 'running' | 'failed', partitions_left: number, dirty_bytes: number, read_bytes: number, last_pass_unix_ms: number | null, freed_bytes: number };
 export type Topic = Guarded & {
   name: string, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number | null, newest_unix_ms: number | null, groups: number,
-  held: { partitions: number, records: number, held_ms: number } | null, settings: Setting[],
+  held: { partitions: number, records: number, held_ms: number } | null, may_purge: boolean, compaction: Compaction | null, settings: Setting[],
 };
 
 /** The ends of a partition's log. */
@@ -43,7 +46,7 @@ export type Txn = {
   records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
 };
 export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, unreadable: number[] };
-export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null };
+export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null, offsets_left: number };
 /** Pages that follow each other, without the `dropped` rows that were read first. */
 export type Stretch = Log & { dropped: number };
 /** The log item at one offset. */
@@ -54,14 +57,21 @@ export type Sent = { topic: string, partition: number, offset: number, transacti
 
 export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
 export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing';
-export type Group = Lag & { group_id: string, diagnosis: Diagnosis, members: number, topics: string[] };
-export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][] };
+export type Group = Lag & { group_id: string, group_type: string, diagnosis: Diagnosis, members: number, topics: string[] };
+export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][], shared_topics: string[] };
 export type Committed = Place & Lag & {
   log_start: number | null, last_stable_offset: number | null, high_watermark: number | null,
   committed_offset: number | null, owner: string | null, committed_unix_ms: number | null, pending_txn: string | null,
   holder: Holder | null,
-};
-export type GroupDetail = Guarded & { group_id: string, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
+} & Partial<Queued>;
+/** A share group's records in one partition. */
+export type Queued = { available: number | null, in_flight: number, letters_owed: number, dead_lettered: number, dropped: number };
+export type Run = Place & { first_offset: number, last_offset: number };
+export type Lock = Run & { member_id: string, client_id: string | null, attempt: number, until_unix_ms: number };
+export type GivenUp = Run & { attempts: number, cause: 'rejected' | 'exhausted', dropped: boolean };
+export type Queue = { locks: Lock[], given_up: GivenUp[], delivery_limit: number | null, dead_letters: { topic: string | null, copies: boolean, problem: string | null } | null };
+export type Redriven = { topic: string, records: number, from_copies: number, lost: number, aborted: number, has_more: boolean };
+export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 
@@ -75,16 +85,23 @@ export type Moment = Place & {
 };
 export type Cause = 'Client' | 'Timeout' | 'Admin' | 'NewOwner';
 export type Phases = { work: number, seal: number, decide: number, markers: number };
-export type Earlier = { began_unix_ms: number, outcome: string, cause: Cause, open_ms: number, records: number | null, partitions: number, phases_ms: Phases };
+export type Earlier = { began_unix_ms: number, record: (Place & { offset: number }) | null, outcome: string, cause: Cause, open_ms: number, records: number | null, partitions: number, phases_ms: Phases };
 export type Fencing = {
   at_unix_ms: number, transactional_id: string, reason: string, old_producer: { id: number, epoch: number }, new_producer: { id: number, epoch: number }, operator: string | null, client: Client | null,
 };
-export type ProducerDetail = Producer & { actions: string[], moments: Moment[], holds: (Place & { held_records: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
+export type ProducerDetail = Producer & { actions: string[], moments: Moment[], holds: (Place & { held_records: number, held_ms: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
 export type Blocked = Place & {
   last_stable_offset: number, held_records: number, held_ms: number,
   holder: { hidden?: boolean, transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
 };
 
+export type Written = Run & { records: number, ranges: [first: number, last: number][] | null };
+export type Whole = {
+  transactional_id: string, producer_id: number, producer_epoch: number, state: Txn['state'], began_unix_ms: number, is_complete: boolean, partitions: Written[], offsets: (Place & { group_id: string, offset: number })[],
+};
+
+/** A name of null stands for the default. */
+export type Quota = { entity: { user?: string | null, 'client-id'?: string | null }, rates: { producer_byte_rate?: number, consumer_byte_rate?: number } };
 export type User = { name: string, mechanisms: string[], rules: number, declared: boolean };
 export type Rule = { principal: string, allow: boolean, operations: string[], resource: string, pattern: 'literal' | 'prefixed', name: string, host: string };
 export type Access = { users: User[] | null, rules: Rule[] | null, total_users: number, total_rules: number, super_users: string[], allow_everyone_if_no_acl_found: boolean };
@@ -99,7 +116,10 @@ export type Answer<Path extends string> =
   : Path extends `/v1/topics/${string}/readers` ? Page<Reader>
   : Path extends `/v1/topics/${string}` ? Topic
   : Path extends '/v1/groups' ? Page<Group>
+  : Path extends `/v1/groups/${string}/settings` ? { settings: Setting[] }
   : Path extends `/v1/groups/${string}` ? GroupDetail
+  : Path extends '/v1/quotas' ? Page<Quota>
+  : Path extends '/v1/transaction-of-record' ? Whole
   : Path extends '/v1/transactions' ? Page<Producer>
   : Path extends `/v1/transactions/${string}` ? ProducerDetail
   : Path extends '/v1/partitions/blocked' ? Page<Blocked>

@@ -31,10 +31,18 @@ export function lasting(ms) {
   return `${Math.floor(whole / 86_400_000)} days`;
 }
 
-/** How long a topic keeps its records, in milliseconds; -1 means forever, as for a compacted topic. @param {import('./types.js').Topic} topic */
-export function kept(topic) {
-  const setting = (/** @type {string} */ name) => topic.settings.find((each) => each.name === name)?.value;
-  return setting('cleanup.policy')?.includes('delete') ? Number(setting('retention.ms')) : -1;
+/** @param {import('./types.js').Topic} topic @param {string} name */
+export const settingOf = (topic, name) => topic.settings.find((each) => each.name === name)?.value;
+
+/** The age at which a topic deletes records, in milliseconds; -1 means never. @param {import('./types.js').Topic} topic */
+export const kept = (topic) => (settingOf(topic, 'cleanup.policy')?.includes('delete') ? Number(settingOf(topic, 'retention.ms')) : -1);
+
+/** What becomes of a topic's old records: "kept for 7 days", "compacted", "kept up to 1 GiB per partition". @param {import('./types.js').Topic} topic */
+export function keeping(topic) {
+  const policy = settingOf(topic, 'cleanup.policy') ?? '';
+  const bytes = policy.includes('delete') ? Number(settingOf(topic, 'retention.bytes')) : -1;
+  const limits = [kept(topic) >= 0 && `for ${period(kept(topic))}`, bytes >= 0 && `up to ${size(bytes)} per partition`].filter(Boolean).join(' and ');
+  return [policy.includes('compact') && 'compacted', limits && `kept ${limits}`].filter(Boolean).join(', ') || 'kept forever';
 }
 
 /** Formats a period, such as "7 days" or "1 hour". @param {number} ms */
@@ -87,6 +95,15 @@ export const recordsOf = ({ records, offsets }) => (records !== null ? counted(r
 export const left = (each) => each.left_records ?? each.lag_stable;
 
 export const place = (/** @type {import('./types.js').Place} */ { topic, partition }) => `${topic}-${partition}`;
+
+/** "17", or "17 to 20". @param {{ first_offset: number, last_offset: number }} range */
+export const span = ({ first_offset: first, last_offset: last }) => (first === last ? count(first) : `${count(first)} to ${count(last)}`);
+
+/** Every healthy transaction holds readers back for a moment, which is not worth a word. */
+export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;
+
+/** @type {Record<string, [short: string, long: string]>} */
+export const GROUP_TYPES = { classic: ['classic', 'Classic group'], consumer: ['KIP-848', 'Consumer group (KIP-848)'], share: ['share', 'Share group'] };
 
 /** Plain labels for Kafka's state names. @type {Record<string, [word: string, meaning: string]>} */
 export const STATES = {

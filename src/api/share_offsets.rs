@@ -95,10 +95,9 @@ fn started<'a>(
     topics.into_iter()
 }
 
-/// Counts the offsets below the high watermark that are not done.
-async fn lag(ctx: &Ctx, part: PartitionId, ShareProgress { start, done }: ShareProgress) -> Result<i64, Refusal> {
+async fn lag(ctx: &Ctx, part: PartitionId, progress: ShareProgress) -> Result<i64, Refusal> {
     let bounds = whole_bounds(&ctx.broker.readable(part).await?.published)?;
-    Ok(bounds.high_watermark.saturating_sub(start.max(bounds.log_start)).saturating_sub(done).max(0))
+    Ok(progress.lag(bounds.log_start, bounds.high_watermark))
 }
 
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {

@@ -1,6 +1,5 @@
 //! Keeps the keys of `sasl.oauth.jwks` up to date, and checks tokens against them.
 
-use std::error::Error;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,8 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::oauth::{Claims, ExpectedClaims, KeySet};
-use super::tls::{self, Trust};
-use super::{AuthError, workers};
+use super::{AuthError, web, workers};
 use crate::clock::Clock;
 use crate::config::{Jwks, OAuth};
 
@@ -139,22 +137,15 @@ impl KeySource {
             Jwks::File(path) => return Ok(Self::File(path.clone())),
             Jwks::Url(url) => url.parse().map_err(|error| format!("it is not a URL: {error}"))?,
         };
-        let tls = match url.scheme() {
-            "http" => tls::trusting_nobody()?,
-            _ => tls::client_config(&Trust::file(settings.ca_file.as_deref()), None)?,
-        };
-        // A redirect is an error, so that keys come only from the configured URL.
-        let builder = Client::builder().tls_backend_preconfigured(Arc::unwrap_or_clone(tls)).http1_only().no_proxy();
-        let mut builder = builder.redirect(reqwest::redirect::Policy::none()).user_agent("oncelog");
-        match settings.proxy.as_ref().map(|proxy| Proxy::https(proxy.expose())) {
-            Some(Ok(proxy)) => {
-                builder =
-                    builder.proxy(proxy.no_proxy(NoProxy::from_string(&format!("{LOOPBACK},{}", settings.no_proxy))));
+        let proxy = match settings.proxy.as_ref().map(|proxy| Proxy::https(proxy.expose())) {
+            Some(Ok(proxy)) => Some(proxy.no_proxy(NoProxy::from_string(&format!("{LOOPBACK},{}", settings.no_proxy)))),
+            Some(Err(_)) => {
+                tracing::warn!("HTTPS_PROXY is not a URL, so sasl.oauth.jwks is read without a proxy");
+                None
             }
-            Some(Err(_)) => tracing::warn!("HTTPS_PROXY is not a URL, so sasl.oauth.jwks is read without a proxy"),
-            None => {}
-        }
-        let client = builder.pool_max_idle_per_host(0).build().map_err(|_| "its HTTP client cannot be set up")?;
+            None => None,
+        };
+        let client = web::client(&url, settings.ca_file.as_deref(), proxy)?;
         Ok(Self::Url(url, client))
     }
 
@@ -196,29 +187,11 @@ impl KeySource {
 
 async fn fetch(url: &Url, client: &Client) -> Result<Vec<u8>, String> {
     let request = client.get(url.clone()).header(ACCEPT, "application/jwk-set+json, application/json");
-    let mut response = request.send().await.map_err(|error| explain(&error))?;
+    let response = request.send().await.map_err(|error| web::explain(&error))?;
     if response.status() != StatusCode::OK {
         return Err(format!("the server answered {}", response.status()));
     }
-    let mut body = Vec::new();
-    while let Some(part) = response.chunk().await.map_err(|error| explain(&error))? {
-        body.extend_from_slice(&part);
-        if body.len() > MAX_DOCUMENT_BYTES {
-            return Err(format!("it is longer than {MAX_DOCUMENT_BYTES} bytes"));
-        }
-    }
-    Ok(body)
-}
-
-/// Names the causes below the library's own error, which quotes the URL and so perhaps a secret.
-fn explain(error: &reqwest::Error) -> String {
-    let causes: Vec<&(dyn Error + 'static)> = super::causes(error).skip(1).collect();
-    if let Some(tls) = causes.iter().find_map(|cause| cause.downcast_ref()) {
-        return tls::of_protocol(tls, "server");
-    }
-    let last = causes.last().map_or_else(|| "the request has failed".to_owned(), ToString::to_string);
-    match causes.iter().any(|cause| cause.to_string().starts_with("tunnel error")) {
-        true => format!("the proxy in HTTPS_PROXY has not opened a tunnel: {last}"),
-        false => last,
-    }
+    web::body(response, MAX_DOCUMENT_BYTES)
+        .await?
+        .ok_or_else(|| format!("it is longer than {MAX_DOCUMENT_BYTES} bytes"))
 }

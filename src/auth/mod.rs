@@ -15,6 +15,7 @@ pub mod plain;
 pub mod rules;
 pub mod scram;
 pub mod tls;
+pub mod web;
 mod workers;
 
 use std::error::Error;

@@ -1,7 +1,9 @@
 //! `oncelog consume`: prints the records of a topic, on any Kafka broker.
 
 mod group;
+pub(super) mod output;
 mod printer;
+mod transactions;
 
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
@@ -9,6 +11,8 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueP
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
+use crate::config::{self, Config, ConfigError, Environment, Flags};
+use output::{Form, Output, Registered};
 use printer::Printer;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
@@ -44,6 +48,18 @@ pub struct Consume {
     /// Wait for new records (default: stop at the current end of the log)
     #[arg(long, short)]
     follow: bool,
+    /// Print only records whose key, value or headers contain TEXT, in upper or lower case, decoded or not
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    search: Option<String>,
+    /// Print the records of each transaction together, when its marker is read
+    #[arg(long, conflicts_with = "group")]
+    by_transaction: bool,
+    /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
+    #[arg(long, value_name = "URL", value_parser = config::registry_url)]
+    schema_registry: Option<String>,
+    /// Print keys and values as they are stored, without decoding or labeling them
+    #[arg(long, conflicts_with = "schema_registry")]
+    raw: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,
 }
@@ -80,9 +96,28 @@ struct Bounds {
 }
 
 impl Consume {
+    /// Finds the schema registry in the settings. Unless the command line asks for settings, a mistake in them is reported
+    /// only if a value needs the registry.
+    pub fn registry(&self, mut flags: Flags) -> Result<Registered, ConfigError> {
+        let named = self.schema_registry.iter().cloned();
+        flags.set.extend(named.map(|url| ("console.schema_registry".to_owned(), url, "--schema-registry".to_owned())));
+        match Config::schema_registry(&flags, &Environment::of_process()) {
+            _ if self.raw => Ok(Registered::Unwanted),
+            Err(error) if flags == Flags::default() => Ok(Registered::Unknown(error)),
+            found => Ok(Registered::of(found?)),
+        }
+    }
+
+    /// Markers come after their records, so grouping by them reads everything and leaves out what the level hides.
+    fn fetched_isolation(&self) -> Isolation {
+        if self.by_transaction { Isolation::ReadUncommitted } else { self.isolation }
+    }
+
     /// Runs the command, which prints as it goes. A closed standard output is not an error.
-    pub fn run(&self) -> Result<(), String> {
+    pub fn run(&self, registry: Registered) -> Result<(), String> {
         block_on(async {
+            let form = if self.json { Form::Json } else { Form::Text { key_separator: self.key_separator.clone() } };
+            let output = Output::new(form, registry, self.search.as_deref().unwrap_or_default())?;
             // A join waits for a member that was killed until its session has expired.
             let timeout = self.broker.timeout;
             let mut cluster =
@@ -90,14 +125,14 @@ impl Consume {
             let topic = cluster.topic(&self.topic).await.map_err(|failure| self.explain(&failure))?;
             let parts = select_partitions(&topic, &self.partitions)?;
             let bounds = self.bounds(&mut cluster, &parts).await?;
-            Printer::new(self, cluster, bounds).run().await
+            Printer::new(self, cluster, bounds, output).run().await
         })?
     }
 
     async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
         let mut look_up =
             async |isolation, at| cluster.offsets(parts, isolation, at).await.map_err(|failure| self.explain(&failure));
-        let ends = look_up(self.isolation, OffsetSpec::End).await?;
+        let ends = look_up(self.fetched_isolation(), OffsetSpec::End).await?;
         let starts = match self.from {
             // A partition without a record at or after the time starts at its end.
             Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect(),

@@ -1,12 +1,17 @@
-//! `oncelog group`: consumer groups with their offsets and lag, on any Kafka broker.
+//! `oncelog group`: groups of all types with their offsets, lag and settings, on any Kafka broker.
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::broker::{BrokerArgs, explain};
+use super::configure::Changes;
+use super::redrive::Redrive;
 use super::reset::Reset;
 use super::table::{done, escape, json, or_dash, table, with_header};
-use crate::client::{self, ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use crate::client::{
+    self, ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
+};
+use crate::engine::group::GroupType;
 use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -24,7 +29,7 @@ pub struct Group {
 pub enum GroupCommand {
     /// List all groups (default)
     List,
-    /// Show a group's members, committed offsets and lag
+    /// Show a group's type, its own settings, its members, committed offsets and lag
     Show {
         /// The group id
         #[arg(value_name = "GROUP")]
@@ -32,6 +37,22 @@ pub enum GroupCommand {
     },
     /// Reset the offsets of a group that has no members
     Reset(Reset),
+    /// List all settings of a group, which need not exist yet
+    Settings {
+        /// The group id
+        #[arg(value_name = "GROUP")]
+        name: String,
+    },
+    /// Change a group's settings atomically, such as share.auto.offset.reset=earliest; it need not exist yet
+    Set {
+        /// The group id
+        #[arg(value_name = "GROUP")]
+        name: String,
+        #[command(flatten)]
+        changes: Changes,
+    },
+    /// Send a share group's dead letters back to their partitions, in one transaction
+    Redrive(Redrive),
     /// Delete a group and its offsets, without confirmation
     Delete {
         /// The group id
@@ -43,17 +64,29 @@ pub enum GroupCommand {
 impl Group {
     /// Runs the command and returns its output.
     pub fn run(&self) -> Result<String, String> {
-        let subcommand = self.subcommand.as_ref().unwrap_or(&GroupCommand::List);
-        self.broker.with_cluster(async |cluster| match subcommand {
-            GroupCommand::List => self.list(cluster).await,
-            GroupCommand::Show { name } => self.show(cluster, name).await,
-            GroupCommand::Reset(reset) => reset.run(cluster, self.json).await,
-            GroupCommand::Delete { name } => {
+        let (broker, as_json) = (&self.broker, self.json);
+        match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
+            GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
+            GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
+            GroupCommand::Reset(reset) => broker.with_cluster(async |cluster| reset.run(cluster, as_json).await),
+            GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
+            GroupCommand::Set { name, changes } => {
+                broker.with_cluster(async |cluster| changes.apply(cluster, Configured::Group, name, as_json).await)
+            }
+            GroupCommand::Redrive(redrive) => redrive.run(broker, as_json),
+            GroupCommand::Delete { name } => broker.with_cluster(async |cluster| {
                 cluster.delete_group(name).await.map_err(|failure| explain("group", name, &failure))?;
                 let deleted = GroupAction { group: name, action: "deleted" };
-                done(self.json, &deleted, &format!("group {} is deleted", escape(name)))
-            }
-        })
+                done(as_json, &deleted, &format!("group {} is deleted", escape(name)))
+            }),
+        }
+    }
+
+    async fn settings(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
+        let found = cluster.group_settings(name).await.map_err(|failure| explain("group", name, &failure))?;
+        let rows: Vec<SettingRow> = found.into_iter().map(SettingRow::of).collect();
+        let cells = |row: &SettingRow| vec![cell(&row.name), cell(&row.value), row.set_for.to_owned()];
+        if self.json { json(&rows) } else { Ok(with_header(&["SETTING", "VALUE", "SET FOR"], rows.iter().map(cells))) }
     }
 
     async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
@@ -62,6 +95,7 @@ impl Group {
             group: group.name,
             state: group.state,
             protocol_type: group.protocol_type,
+            kind: group.kind,
         };
         let rows: Vec<Row> = groups.into_iter().map(row).collect();
         if self.json {
@@ -70,8 +104,8 @@ impl Group {
         if rows.is_empty() {
             return Ok("there are no groups\n".to_owned());
         }
-        let cells = |row: &Row| [&row.group, &row.state, &row.protocol_type].map(|text| cell(text)).to_vec();
-        Ok(with_header(&["GROUP", "STATE", "PROTOCOL"], rows.iter().map(cells)))
+        let cells = |row: &Row| [&row.group, &row.state, &row.protocol_type, &row.kind].map(|text| cell(text)).to_vec();
+        Ok(with_header(&["GROUP", "STATE", "PROTOCOL", "TYPE"], rows.iter().map(cells)))
     }
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
@@ -79,10 +113,10 @@ impl Group {
         if self.json {
             return json(&output);
         }
-        let mut text = table(&[
-            vec!["state".to_owned(), cell(&output.state)],
-            vec!["assignor".to_owned(), cell(&output.assignor)],
-        ]);
+        let own = output.settings.iter().flatten().map(|row| (row.name.as_str(), row.value.as_str()));
+        let facts =
+            [("state", &*output.state), ("assignor", &output.assignor), ("type", output.kind)].into_iter().chain(own);
+        let mut text = table(&facts.map(|(name, value)| vec![cell(name), cell(value)]).collect::<Vec<_>>());
         let member = |item: &MemberRow| {
             let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
             vec![cell(&item.member), cell(&item.client), cell(&item.host), cell(&parts.join(" "))]
@@ -112,8 +146,40 @@ fn cell(text: &str) -> String {
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {
     let group = cluster.group(name).await?;
-    let committed = if group.is_share { cluster.start_offsets(name).await } else { cluster.all_committed(name).await }?;
-    let assigned = group.members.iter().flat_map(|member| member.assigned.iter().cloned());
+    let settings = match cluster.group_settings(name).await {
+        // The user may not describe them, or the broker is too old to have any.
+        Err(failure) if failure.code().is_some() => None,
+        found => Some(found?),
+    };
+    let offsets = match group.kind {
+        GroupType::Share => share_offsets(cluster, name, settings.as_deref()).await?,
+        GroupType::Classic | GroupType::Consumer => committed_offsets(cluster, name, &group.members).await?,
+    };
+    let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
+    let member = |item: client::MemberDetails| MemberRow {
+        member: item.id,
+        client: item.client,
+        host: item.host,
+        partitions: item.assigned.iter().map(|part| format!("{}-{}", part.topic, part.index)).collect(),
+    };
+    Ok(GroupOutput {
+        group: name.to_owned(),
+        state: group.state,
+        assignor: group.assignor,
+        members: group.members.into_iter().map(member).collect(),
+        kind: group.kind.name(),
+        settings: settings.map(|all| all.into_iter().filter(is_own).map(SettingRow::of).collect()),
+        offsets,
+    })
+}
+
+async fn committed_offsets(
+    cluster: &mut Cluster,
+    name: &str,
+    members: &[client::MemberDetails],
+) -> Result<Vec<OffsetRow>, ClientError> {
+    let committed = cluster.all_committed(name).await?;
+    let assigned = members.iter().flat_map(|member| member.assigned.iter().cloned());
     let parts: SortedSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
     let found = existing(cluster, &parts).await?;
     let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
@@ -127,19 +193,37 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         let (lag, lag_to_end) = (behind(&stable), behind(&ends));
         OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: position, lag, lag_to_end }
     };
-    let member = |item: client::MemberDetails| MemberRow {
-        member: item.id,
-        client: item.client,
-        host: item.host,
-        partitions: item.assigned.iter().map(|part| format!("{}-{}", part.topic, part.index)).collect(),
+    Ok(parts.into_iter().map(offset).collect())
+}
+
+/// Only the broker knows which records above a start offset are done, so the lag is the one that it reports.
+async fn share_offsets(
+    cluster: &mut Cluster,
+    name: &str,
+    settings: Option<&[Setting]>,
+) -> Result<Vec<OffsetRow>, ClientError> {
+    let level = settings.and_then(|all| all.iter().find(|it| it.name == "share.isolation.level")?.value.as_deref());
+    let starts = cluster.start_offsets(name).await?;
+    let found = existing(cluster, &starts.keys().cloned().collect()).await?;
+    let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
+    let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let offset = |(part, start): (PartitionName, client::ShareStart)| {
+        let undecided = ends.get(&part).zip(stable.get(&part)).map(|(end, stable)| end.saturating_sub(*stable).max(0));
+        let held = match level {
+            Some("read_committed") => undecided,
+            Some(_) => Some(0),
+            None => undecided.filter(|undecided| *undecided == 0),
+        };
+        let lag = start.lag.zip(held).map(|(lag, held)| lag.saturating_sub(held).max(0));
+        OffsetRow {
+            topic: part.topic.to_string(),
+            partition: part.index,
+            committed: Some(start.offset),
+            lag,
+            lag_to_end: start.lag,
+        }
     };
-    Ok(GroupOutput {
-        group: name.to_owned(),
-        state: group.state,
-        assignor: group.assignor,
-        members: group.members.into_iter().map(member).collect(),
-        offsets: parts.into_iter().map(offset).collect(),
-    })
+    Ok(starts.into_iter().map(offset).collect())
 }
 
 /// Returns the partitions that still exist. A group can have offsets for deleted topics.
@@ -160,6 +244,22 @@ struct Row {
     group: String,
     state: String,
     protocol_type: String,
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+#[derive(Serialize)]
+struct SettingRow {
+    name: String,
+    value: String,
+    set_for: &'static str,
+}
+
+impl SettingRow {
+    fn of(setting: Setting) -> Self {
+        let set_for = if setting.source == SettingOrigin::Topic { "this group" } else { "all groups" };
+        Self { name: setting.name, value: setting.value.unwrap_or_default(), set_for }
+    }
 }
 
 #[derive(Serialize)]
@@ -167,6 +267,10 @@ struct GroupOutput {
     group: String,
     state: String,
     assignor: String,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// Those that are set for this group, or `None` if the broker does not describe them.
+    settings: Option<Vec<SettingRow>>,
     members: Vec<MemberRow>,
     offsets: Vec<OffsetRow>,
 }
@@ -179,7 +283,8 @@ struct MemberRow {
     partitions: Vec<String>,
 }
 
-/// `lag` counts to the last stable offset, and `lag_to_end` to the high watermark.
+/// `lag_to_end` counts to the high watermark. `lag` counts to the last stable offset, except for a share group that reads
+/// uncommitted records.
 #[derive(Serialize)]
 struct OffsetRow {
     topic: String,

@@ -9,6 +9,7 @@ mod broker;
 pub mod client_metrics;
 pub mod cluster;
 mod completions;
+mod configure;
 mod consume;
 mod credentials;
 pub mod demo;
@@ -18,9 +19,10 @@ mod errors;
 pub mod fault;
 mod group;
 pub mod import;
-mod json_record;
 mod produce;
 mod progress;
+mod quota;
+mod redrive;
 pub mod repair;
 mod reset;
 mod settings;
@@ -68,12 +70,14 @@ pub enum Command {
     Consume(consume::Consume),
     /// List, show, create, configure and delete topics
     Topic(topic::Topic),
-    /// List, show and delete consumer groups, and reset their offsets
+    /// List, show, configure and delete groups, reset their offsets, and send dead letters back
     Group(group::Group),
     /// List users, set their passwords, delete them
     User(user::User),
     /// List, add and remove ACLs
     Acl(acl::Acls),
+    /// List, set and remove the quotas of users and client ids
+    Quota(quota::Quota),
     /// Create a CA, a server certificate and a client certificate for tests, in the data directory
     DevCerts(dev_certs::DevCerts),
     /// List transactions, find those that block consumers, abort them and fence producers
@@ -109,7 +113,7 @@ pub enum Command {
 }
 
 /// The commands that act as ordinary Kafka clients and read no settings.
-const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "consume", "topic", "group", "user", "acl"];
+const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "topic", "group", "user", "acl", "quota"];
 
 /// Parses the arguments that follow the program name.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {

@@ -9,6 +9,7 @@ use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
 use crate::duration::duration_ms;
+use crate::engine::group::GroupType;
 use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -68,7 +69,7 @@ impl Reset {
     pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
         let wrong = |failure: ClientError| explain("group", &self.name, &failure);
         let is_active = match cluster.group(&self.name).await {
-            Ok(group) if group.is_share => {
+            Ok(group) if group.kind == GroupType::Share => {
                 let name = escape(&self.name);
                 return Err(format!("{name} is a share group: reset it in the console or with kafka-share-groups"));
             }

@@ -25,7 +25,7 @@ fn txn_summary(args: Txn) -> String {
     let subcommand = match args.subcommand {
         None | Some(TxnCommand::List) => "list".to_owned(),
         Some(TxnCommand::Blocked) => "blocked".to_owned(),
-        Some(TxnCommand::Show(args)) => format!("show {:?}", args.id),
+        Some(TxnCommand::Show(args)) => format!("show {:?}", args.id.unwrap_or_else(|| format!("{:?}", args.record))),
         Some(TxnCommand::Abort(args)) => format!("abort {:?}", args.id),
         Some(TxnCommand::Fence(args)) => format!("fence {:?}", args.id),
     };
@@ -45,6 +45,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::Config => "config".to_owned(),
         Command::User(args) => format!("user {:?}", args.subcommand),
         Command::Acl(args) => format!("acl {:?}", args.subcommand),
+        Command::Quota(args) => format!("quota {:?}", args.subcommand),
         Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
         Command::Cluster(args) => format!("cluster {:?}", args.subcommand),
         Command::Import(_) => "import".to_owned(),
@@ -168,11 +169,11 @@ const VALID: &[(&[&str], &str)] = &[
     ),
     (
         &["topic", "set", "t", "a=b", "c=", "--remove", "d"],
-        "topic localhost:9092 Some(Set { name: \"t\", settings: [(\"a\", \"b\"), (\"c\", \"\")], remove: [\"d\"] })",
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"a\", \"b\"), (\"c\", \"\")], remove: [\"d\"] } })",
     ),
     (
         &["topic", "set", "t", "--remove", "d"],
-        "topic localhost:9092 Some(Set { name: \"t\", settings: [], remove: [\"d\"] })",
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [], remove: [\"d\"] } })",
     ),
     (&["topic", "delete", "t"], "topic localhost:9092 Some(Delete { name: \"t\" })"),
     (&["topic", "--bootstrap", "PLAINTEXT://a:1"], "topic a:1 None"),

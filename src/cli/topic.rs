@@ -4,10 +4,11 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::broker::{BrokerArgs, explain};
+use super::configure::Changes;
 use super::table::{done, escape, json, or_dash, with_header};
 use super::{size, values};
 use crate::client::{
-    self, ClientError, Cluster, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
+    self, ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
 };
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
@@ -45,17 +46,13 @@ pub enum TopicCommand {
         #[arg(value_name = "TOPIC")]
         name: String,
     },
-    /// Change a topic's settings atomically
+    /// Change a topic's settings atomically, such as retention.ms=86400000
     Set {
         /// The topic name
         #[arg(value_name = "TOPIC")]
         name: String,
-        /// The settings to change, such as retention.ms=86400000
-        #[arg(value_name = "KEY=VALUE", value_parser = values::setting, required_unless_present = "remove")]
-        settings: Vec<(String, String)>,
-        /// Remove the topic's override of KEY, so that the broker's default applies; may be repeated
-        #[arg(long, value_name = "KEY")]
-        remove: Vec<String>,
+        #[command(flatten)]
+        changes: Changes,
     },
     /// Delete a topic and all its records, without confirmation
     Delete {
@@ -75,7 +72,7 @@ impl Topic {
                 self.create(cluster, name, *partitions, settings).await
             }
             TopicCommand::Show { name } => self.show(cluster, name).await,
-            TopicCommand::Set { name, settings, remove } => self.set(cluster, name, settings, remove).await,
+            TopicCommand::Set { name, changes } => changes.apply(cluster, Configured::Topic, name, self.json).await,
             TopicCommand::Delete { name } => {
                 cluster.delete_topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
                 let deleted = TopicAction { topic: name, action: "deleted" };
@@ -138,51 +135,6 @@ impl Topic {
         created.map_err(|failure| explain("topic", name, &failure))?;
         done(self.json, &TopicAction { topic: name, action: "created" }, &format!("topic {} is created", escape(name)))
     }
-
-    async fn set(
-        &self,
-        cluster: &mut Cluster,
-        name: &str,
-        settings: &[(String, String)],
-        remove: &[String],
-    ) -> Result<String, String> {
-        let (removed, not_set) = removable(cluster, name, remove).await?;
-        let set = settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
-        let changes: Vec<_> = set.chain(remove.iter().map(|key| (key.as_str(), None))).collect();
-        cluster.alter_topic(name, &changes).await.map_err(|failure| explain("topic", name, &failure))?;
-        let topic = escape(name);
-        let none = not_set.join(" or ");
-        let is_changed = !(settings.is_empty() && removed.is_empty());
-        let sentence = if none.is_empty() {
-            format!("topic {topic} has its new settings")
-        } else if is_changed {
-            format!("topic {topic} has its new settings; it had no {none} of its own")
-        } else {
-            format!("nothing is changed: topic {topic} has no {none} of its own")
-        };
-        let action = if is_changed { "changed" } else { "unchanged" };
-        let set = settings.iter().map(|(key, _)| key.as_str()).collect();
-        done(self.json, &Altered { topic: name, action, set, removed, not_set }, &sentence)
-    }
-}
-
-/// Splits `remove` into the keys that the topic overrides and those that it does not. Unknown keys are rejected here,
-/// because brokers silently accept their removal.
-async fn removable<'a>(
-    cluster: &mut Cluster,
-    topic: &str,
-    remove: &'a [String],
-) -> Result<(Vec<&'a str>, Vec<&'a str>), String> {
-    if remove.is_empty() {
-        return Ok((Vec::new(), Vec::new()));
-    }
-    let found = cluster.settings(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
-    if let Some(key) = remove.iter().find(|key| found.iter().all(|setting| setting.name != **key)) {
-        return Err(format!("nothing is changed: topics have no setting {key:?}"));
-    }
-    let is_set =
-        |key: &&str| found.iter().any(|setting| setting.name == *key && setting.source == SettingOrigin::Topic);
-    Ok(remove.iter().map(String::as_str).partition(is_set))
 }
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, ClientError> {
@@ -210,16 +162,6 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, Clie
 struct TopicAction<'a> {
     topic: &'a str,
     action: &'static str,
-}
-
-/// The output of `topic set`. `not_set` lists the `--remove` keys that had no override.
-#[derive(Serialize)]
-struct Altered<'a> {
-    topic: &'a str,
-    action: &'static str,
-    set: Vec<&'a str>,
-    removed: Vec<&'a str>,
-    not_set: Vec<&'a str>,
 }
 
 #[derive(Serialize)]

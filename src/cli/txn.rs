@@ -1,5 +1,7 @@
 //! `oncelog txn`: inspects, aborts and fences transactions through the admin port.
 
+mod whole;
+
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -8,7 +10,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::table::{escape, table, time};
 use super::{Credentials, settings, values};
-use crate::config::HostPort;
+use crate::config::{Flags, HostPort};
 use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
@@ -42,8 +44,8 @@ pub enum TxnCommand {
     List,
     /// List the partitions and groups whose consumers are blocked by an open transaction
     Blocked,
-    /// Show one transactional id with its partitions and groups
-    Show(Id),
+    /// Show one transactional id with its partitions and groups, or everything that the transaction of a record wrote
+    Show(Show),
     /// Abort an open transaction and fence its producer
     Abort(Id),
     /// Fence the current producer of a transactional id
@@ -55,6 +57,21 @@ pub struct Id {
     /// The transactional id
     #[arg(value_name = "TRANSACTIONAL_ID", value_parser = NonEmptyStringValueParser::new())]
     pub id: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Show {
+    /// The transactional id
+    #[arg(value_name = "TRANSACTIONAL_ID", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(required_unless_present = "record", conflicts_with = "record")]
+    pub id: Option<String>,
+    /// Show the transaction that wrote this record: its records in all partitions, and the offsets that it committed
+    #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", value_parser = whole::record)]
+    pub record: Option<whole::RecordArg>,
+    /// With --record: also print the keys and values, which are fetched from these bootstrap servers
+    #[arg(long, value_name = "HOST:PORT,…", requires = "record", conflicts_with = "id")]
+    #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
+    pub bootstrap: Vec<HostPort>,
 }
 
 const STATE: &str = "state";
@@ -82,15 +99,16 @@ const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=1000
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. An abort or fence names `operator` as the requester.
-pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, String> {
-    let id = |arg: &Id| utf8_percent_encode(&arg.id, NON_ALPHANUMERIC).to_string();
+pub fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -> Result<String, String> {
+    let id = |id: &str| utf8_percent_encode(id, NON_ALPHANUMERIC).to_string();
     let subcommand = txn.subcommand.as_ref().unwrap_or(&TxnCommand::List);
     let (path, action) = match subcommand {
         TxnCommand::List => (format!("/v1/transactions?{}", query(txn)), None),
         TxnCommand::Blocked => ("/v1/partitions/blocked".to_owned(), None),
-        TxnCommand::Show(arg) => (format!("/v1/transactions/{}", id(arg)), None),
-        TxnCommand::Abort(arg) => (format!("/v1/transactions/{}/abort", id(arg)), Some(Action::Abort)),
-        TxnCommand::Fence(arg) => (format!("/v1/transactions/{}/fence", id(arg)), Some(Action::Fence)),
+        TxnCommand::Show(Show { record: Some(record), .. }) => (record.path(), None),
+        TxnCommand::Show(arg) => (format!("/v1/transactions/{}", id(arg.id.as_deref().unwrap_or_default())), None),
+        TxnCommand::Abort(arg) => (format!("/v1/transactions/{}/abort", id(&arg.id)), Some(Action::Abort)),
+        TxnCommand::Fence(arg) => (format!("/v1/transactions/{}/fence", id(&arg.id)), Some(Action::Fence)),
     };
     let request = AdminRequest {
         method: if action.is_some() { "POST" } else { "GET" },
@@ -98,10 +116,12 @@ pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, Strin
         operator: action.map(|_| operator),
     };
     let body = response_body(admin, &request, if action.is_some() { ACTION_TIMEOUT } else { RESPONSE_TIMEOUT })?;
-    if txn.json {
-        return Ok(body);
-    }
     match subcommand {
+        TxnCommand::Show(Show { bootstrap, .. }) if !bootstrap.is_empty() => {
+            whole::print_records(txn, bootstrap, &parse_body(&body)?, flags).map(|()| String::new())
+        }
+        _ if txn.json => Ok(body),
+        TxnCommand::Show(Show { record: Some(_), .. }) => Ok(whole::describe(&parse_body(&body)?)),
         TxnCommand::List => Ok(list(&parse_body(&body)?)),
         TxnCommand::Blocked => {
             let long = AdminRequest { method: "GET", path: LONG_OPEN, operator: None };

@@ -1,13 +1,16 @@
-//! Requests that create, alter and delete topics, and delete groups.
+//! Requests that create and delete topics, delete groups, and change settings and quotas.
 
+use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
-    CreateTopicsRequest, DeleteGroupsRequest, DeleteGroupsResponse, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
+    AlterClientQuotasRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteGroupsResponse, DeleteTopicsRequest,
+    IncrementalAlterConfigsRequest,
 };
 
 use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, TOPIC};
+use super::{ClientError, Cluster, Configured};
+use crate::engine::quota::QuotaChange;
 
 const TOPIC_ALREADY_EXISTS: i16 = 36;
 const NOT_CONTROLLER: i16 = 41;
@@ -68,21 +71,43 @@ impl Cluster {
         ClientError::check_code("DeleteTopics", result.error_code, result.error_message.as_ref())
     }
 
-    /// Changes a topic's settings atomically. `None` resets a setting to its default.
-    pub async fn alter_topic(&mut self, name: &str, settings: &[(&str, Option<&str>)]) -> Result<(), ClientError> {
+    /// Changes the settings of a topic or group atomically. `None` resets a setting to its default.
+    pub async fn alter_settings(
+        &mut self,
+        of: Configured,
+        name: &str,
+        settings: &[(&str, Option<&str>)],
+    ) -> Result<(), ClientError> {
         const API: &str = "IncrementalAlterConfigs";
         let setting = |(name, value): &(&str, Option<&str>)| {
             let setting = AlterableConfig::default().with_name(text(name)).with_value(value.map(text));
             setting.with_config_operation(if value.is_some() { SET } else { DELETE })
         };
         let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC)
+            .with_resource_type(of as i8)
             .with_resource_name(text(name))
             .with_configs(settings.iter().map(setting).collect());
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let response = self.call(&Recipient::AnyBroker, 0..=1, &request).await?;
         let result =
-            response.responses.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
+            response.responses.first().ok_or_else(|| ClientError::protocol(API, "the response omits the resource"))?;
+        ClientError::check_code(API, result.error_code, result.error_message.as_ref())
+    }
+
+    pub async fn alter_quota(&mut self, QuotaChange { entity, operations }: &QuotaChange) -> Result<(), ClientError> {
+        const API: &str = "AlterClientQuotas";
+        let part = |(kind, name): &(String, Option<String>)| {
+            EntityData::default().with_entity_type(text(kind)).with_entity_name(name.as_deref().map(text))
+        };
+        let operation = |(key, rate): &(String, Option<f64>)| {
+            OpData::default().with_key(text(key)).with_value(rate.unwrap_or(0.0)).with_remove(rate.is_none())
+        };
+        let entry = EntryData::default().with_entity(entity.iter().map(part).collect());
+        let entries = vec![entry.with_ops(operations.iter().map(operation).collect())];
+        let response =
+            self.call(&Recipient::AnyBroker, 0..=1, &AlterClientQuotasRequest::default().with_entries(entries)).await?;
+        let result =
+            response.entries.first().ok_or_else(|| ClientError::protocol(API, "the response omits the quota"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())
     }
 

@@ -9,14 +9,13 @@ use kafka_protocol::messages::{
 };
 
 use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, PartitionName};
+use super::{ClientError, Cluster, Configured, PartitionName};
 use crate::engine::quota::QuotaChange;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{Producer, SortedMap, TopicId, sort_by};
 
 /// The limit for one response. A larger first batch comes whole.
 const FETCH_BYTES: i32 = 8 << 20;
-const GROUP_RESOURCE: i8 = 32;
 const IDS_PER_REQUEST: usize = 500;
 const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
 
@@ -84,7 +83,7 @@ impl Cluster {
 
     /// Returns the groups that have configs, or `None` if the broker is too old or the user may not list them.
     pub async fn configured_groups(&mut self) -> Result<Option<Vec<String>>, ClientError> {
-        let request = ListConfigResourcesRequest::default().with_resource_types(vec![GROUP_RESOURCE]);
+        let request = ListConfigResourcesRequest::default().with_resource_types(vec![Configured::Group as i8]);
         match self.call(&Recipient::AnyBroker, 1..=1, &request).await {
             Ok(response) if response.error_code == 0 => {
                 Ok(Some(response.config_resources.iter().map(|it| it.resource_name.to_string()).collect()))

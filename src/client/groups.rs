@@ -8,6 +8,7 @@ use kafka_protocol::messages::{
 use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
+use crate::engine::group::GroupType;
 use crate::engine::{SortedMap, sort_by};
 
 pub(super) const UNSUPPORTED_VERSION: i16 = 35;
@@ -21,6 +22,8 @@ pub struct GroupOverview {
     pub state: String,
     /// For example `consumer` or `connect`. It is empty for a group that only stores offsets.
     pub protocol_type: String,
+    /// Such as `classic`, `consumer` or `share`.
+    pub kind: String,
 }
 
 /// A group as its coordinator describes it.
@@ -29,8 +32,8 @@ pub struct GroupDetails {
     pub state: String,
     pub assignor: String,
     pub members: Vec<MemberDetails>,
-    /// Whether it is a share group, which has start offsets instead of committed ones.
-    pub is_share: bool,
+    /// A share group has start offsets instead of committed ones.
+    pub kind: GroupType,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +58,12 @@ impl Cluster {
                 name: group.group_id.to_string(),
                 state: group.group_state.to_string(),
                 protocol_type: group.protocol_type.to_string(),
+                // A broker that is too old to report types has only one.
+                kind: if group.group_type.is_empty() {
+                    GroupType::Classic.name().to_owned()
+                } else {
+                    group.group_type.to_lowercase()
+                },
             }));
         }
         sort_by(&mut groups, |one, other| one.name.cmp(&other.name));
@@ -88,7 +97,7 @@ impl Cluster {
             state: group.group_state.to_string(),
             assignor: group.protocol_data.to_string(),
             members,
-            is_share: false,
+            kind: GroupType::Classic,
         })
     }
 
@@ -117,7 +126,7 @@ impl Cluster {
             state: group.group_state.to_string(),
             assignor: group.assignor_name.to_string(),
             members,
-            is_share: false,
+            kind: GroupType::Consumer,
         })
     }
 

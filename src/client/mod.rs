@@ -16,6 +16,7 @@ mod partitioner;
 mod producer;
 mod reader;
 mod records;
+pub mod redrive;
 mod security;
 mod share_groups;
 mod topics;
@@ -27,11 +28,16 @@ pub use groups::{GroupDetails, GroupOverview, MemberDetails};
 pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};
 pub use partitioner::partition_for;
 pub use producer::Producer;
-pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions};
-pub use records::Record;
+pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions, decompress};
 pub use security::{Login, Security};
+pub use share_groups::ShareStart;
 pub use topics::{Partition, Setting, SettingOrigin, Topic};
 
-/// The resource type of a topic in DescribeConfigs and IncrementalAlterConfigs.
-const TOPIC: i8 = 2;
-const GROUP: i8 = 32;
+pub use crate::engine::batch::build::Record;
+
+/// What has settings. The number is its resource type in DescribeConfigs and IncrementalAlterConfigs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Configured {
+    Topic = 2,
+    Group = 32,
+}

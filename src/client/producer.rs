@@ -12,9 +12,9 @@ use kafka_protocol::messages::{
 };
 
 use super::cluster::{Recipient, text};
-use super::records::{Batch, Record};
 use super::{ClientError, Cluster, Membership, PartitionName};
 use crate::clock::Clock;
+use crate::engine::batch::build::{Batch, Record};
 use crate::engine::{SortedMap, SortedSet};
 
 /// The code used when a response omits the requested partition.
@@ -96,6 +96,10 @@ impl Producer {
         let batch = self.batch(part, values.clone());
         let first = self.send(part, values).await?;
         Ok((first, self.deliver(part, &batch).await?))
+    }
+
+    pub(super) fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
     }
 
     /// Returns the producer epoch, or -1 for a plain producer.

@@ -11,6 +11,7 @@ use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
 use crate::engine::batch::contents::{Contents, StoredRecord};
 use crate::engine::batch::{RecordsError, marker};
+use crate::engine::log::outline::BatchHead;
 use crate::engine::{Outcome, SortedMap, SortedSet, sort_by};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +44,9 @@ pub struct PartitionRead {
     /// The number of records that a consumer receives.
     pub visible: u64,
     /// The visible batches as they were fetched. The first may begin before `from`.
-    batches: Vec<Bytes>,
+    pub batches: Vec<Bytes>,
+    /// The markers, and for `read_committed`, the aborted batches.
+    pub hidden: Vec<BatchHead>,
 }
 
 /// The limit on the records of one batch after decompression.
@@ -52,7 +55,7 @@ const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
 impl PartitionRead {
     /// Decompresses the visible batches, one at a time.
     pub fn batches(&self) -> impl Iterator<Item = Result<Contents<'_>, ClientError>> {
-        self.batches.iter().map(|batch| Contents::of(batch, MAX_DECOMPRESSED_BYTES).map_err(unreadable))
+        self.batches.iter().map(|batch| decompress(batch, usize::MAX))
     }
 
     /// Returns the records of one of [`Self::batches`], without those before the offset that was asked for.
@@ -60,7 +63,7 @@ impl PartitionRead {
         let is_early = |record: &StoredRecord<'_>| record.offset < self.from;
         batch
             .records()
-            .map(|record| record.map_err(unreadable))
+            .map(|record| record.map_err(ClientError::from))
             .skip_while(move |record| record.as_ref().is_ok_and(is_early))
     }
 
@@ -77,14 +80,26 @@ impl PartitionRead {
     }
 }
 
-fn unreadable(error: RecordsError) -> ClientError {
-    let why = match error {
-        RecordsError::UnknownCodec => "a batch has an unknown compression codec".to_owned(),
-        RecordsError::Compression => "a batch cannot be decompressed".to_owned(),
-        RecordsError::OverBudget => format!("a batch decompresses to more than {} MiB", MAX_DECOMPRESSED_BYTES >> 20),
-        RecordsError::Record => "a record goes beyond its batch".to_owned(),
-    };
-    ClientError::protocol("Fetch", why)
+/// Decompresses a batch, unless its records are larger than `max_bytes` or the client's own limit.
+pub fn decompress(batch: &[u8], max_bytes: usize) -> Result<Contents<'_>, ClientError> {
+    let max_bytes = max_bytes.min(MAX_DECOMPRESSED_BYTES);
+    Contents::of(batch, max_bytes).map_err(|error| match error {
+        RecordsError::OverBudget => {
+            ClientError::protocol("Fetch", format!("a batch decompresses to more than {} MiB", max_bytes >> 20))
+        }
+        RecordsError::UnknownCodec | RecordsError::Compression | RecordsError::Record => error.into(),
+    })
+}
+
+impl From<RecordsError> for ClientError {
+    fn from(error: RecordsError) -> Self {
+        let why = match error {
+            RecordsError::UnknownCodec => "a batch has an unknown compression codec",
+            RecordsError::Compression | RecordsError::OverBudget => "a batch cannot be decompressed",
+            RecordsError::Record => "a record goes beyond its batch",
+        };
+        Self::protocol("Fetch", why)
+    }
 }
 
 /// The id and the epoch of a fetch session.
@@ -220,8 +235,15 @@ impl Cluster {
             Isolation::ReadUncommitted => partition.high_watermark,
             Isolation::ReadCommitted => partition.last_stable_offset,
         };
-        let mut read =
-            PartitionRead { part: part.clone(), from: offset, next: offset, end, visible: 0, batches: Vec::new() };
+        let mut read = PartitionRead {
+            part: part.clone(),
+            from: offset,
+            next: offset,
+            end,
+            visible: 0,
+            batches: Vec::new(),
+            hidden: Vec::new(),
+        };
         collect_visible(partition, isolation, &mut read).map_err(|why| ClientError::protocol("Fetch", why))?;
         Ok(Some(read))
     }
@@ -270,14 +292,13 @@ fn collect_visible(
             aborting.insert(producer);
         }
         read.next = read.next.max(header.next_offset());
-        if header.is_control() {
-            if marker::read(&batch).is_some_and(|marker| marker.outcome == Some(Outcome::Abort)) {
-                aborting.remove(&header.producer_id);
-            }
-            continue;
+        let marker = marker::read(&batch).filter(|_| header.is_control()).and_then(|marker| marker.outcome);
+        if marker == Some(Outcome::Abort) {
+            aborting.remove(&header.producer_id);
         }
         let aborted = header.is_transactional() && aborting.contains(&header.producer_id);
-        if aborted && isolation == Isolation::ReadCommitted {
+        if header.is_control() || aborted && isolation == Isolation::ReadCommitted {
+            read.hidden.push(BatchHead { header, marker });
             continue;
         }
         // The broker returns whole batches, so the first one may start before the fetch offset.

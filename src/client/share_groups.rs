@@ -1,13 +1,25 @@
 //! Requests that describe share groups (KIP-932) and their start offsets.
 
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::share_group_describe_response::Member;
+use kafka_protocol::messages::share_group_describe_response::{Member, TopicPartitions};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest};
 
 use super::cluster::{Recipient, text};
+use super::connection::unreadable;
 use super::groups::{GROUP_ID_NOT_FOUND, GroupDetails, MemberDetails, UNSUPPORTED_VERSION};
 use super::{ClientError, Cluster, PartitionName};
 use crate::engine::SortedMap;
+use crate::engine::group::GroupType;
+use crate::wire::share::read_start_offsets;
+
+/// A share group's position in one partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShareStart {
+    /// The first offset that the group has not finished.
+    pub offset: i64,
+    /// The offsets below the high watermark that it has not finished, if the broker reports them (KIP-1226).
+    pub lag: Option<i64>,
+}
 
 impl Cluster {
     /// Returns `None` if there is no such share group, or if the broker has none at all.
@@ -23,36 +35,39 @@ impl Cluster {
             return Ok(None);
         };
         ClientError::check_code("ShareGroupDescribe", group.error_code, group.error_message.as_ref())?;
+        let parts = |topic: &TopicPartitions| {
+            topic.partitions.iter().map(|index| PartitionName::new(&topic.topic_name, *index)).collect::<Vec<_>>()
+        };
         let describe = |member: &Member| MemberDetails {
             id: member.member_id.to_string(),
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
-            // Members share their partitions, so none is shown as the owner.
-            assigned: Vec::new(),
+            assigned: member.assignment.topic_partitions.iter().flat_map(parts).collect(),
         };
         let (state, assignor) = (group.group_state.to_string(), group.assignor_name.to_string());
         Ok(Some(GroupDetails {
             state,
             assignor,
             members: group.members.iter().map(describe).collect(),
-            is_share: true,
+            kind: GroupType::Share,
         }))
     }
 
-    /// Returns the first offset in each partition that the share group has not finished.
-    pub async fn start_offsets(&mut self, name: &str) -> Result<SortedMap<PartitionName, i64>, ClientError> {
+    pub async fn start_offsets(&mut self, name: &str) -> Result<SortedMap<PartitionName, ShareStart>, ClientError> {
         const API: &str = "DescribeShareGroupOffsets";
         let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(name).into()).with_topics(None);
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
+        let (version, body) = self.call_undecoded(&Recipient::Group(name.to_owned()), 0..=1, &request).await?;
         let mut starts = SortedMap::new();
-        for group in self.call(&Recipient::Group(name.to_owned()), 0..=0, &request).await?.groups {
-            ClientError::check_code(API, group.error_code, group.error_message.as_ref())?;
-            for (topic, one) in group.topics.iter().flat_map(|it| it.partitions.iter().map(move |one| (it, one))) {
-                ClientError::check_code(API, one.error_code, one.error_message.as_ref())?;
-                starts.insert(PartitionName::new(&topic.topic_name, one.partition_index), one.start_offset);
+        for group in read_start_offsets(version, &body).map_err(|error| unreadable(API, &error))? {
+            ClientError::check_code(API, group.error_code, None)?;
+            for (topic, one) in group.topics.iter().flat_map(|(name, _, all)| all.iter().map(move |one| (name, one))) {
+                ClientError::check_code(API, one.error_code, None)?;
+                let start = ShareStart { offset: one.start, lag: Some(one.lag).filter(|lag| *lag >= 0) };
+                starts.insert(PartitionName::new(topic, one.index), start);
             }
         }
-        starts.retain(|_, start| *start >= 0);
+        starts.retain(|_, start| start.offset >= 0);
         Ok(starts)
     }
 }

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, GROUP, Isolation, OffsetSpec, PartitionName, TOPIC};
+use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
 use crate::engine::{SortedMap, sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,17 +98,17 @@ impl Cluster {
 
     /// Returns all settings of a topic, sorted by name.
     pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
-        self.settings_of(TOPIC, topic).await
+        self.settings_of(Configured::Topic, topic).await
     }
 
     /// The same for a group, whose own settings have the origin [`SettingOrigin::Topic`].
     pub async fn group_settings(&mut self, group: &str) -> Result<Vec<Setting>, ClientError> {
-        self.settings_of(GROUP, group).await
+        self.settings_of(Configured::Group, group).await
     }
 
-    async fn settings_of(&mut self, kind: i8, name: &str) -> Result<Vec<Setting>, ClientError> {
+    pub async fn settings_of(&mut self, of: Configured, name: &str) -> Result<Vec<Setting>, ClientError> {
         const API: &str = "DescribeConfigs";
-        let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
+        let resource = DescribeConfigsResource::default().with_resource_type(of as i8).with_resource_name(text(name));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
         let response = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
         let result =

@@ -101,7 +101,10 @@ fn topics(vars: &Vars) -> Option<String> {
 /// Indexes the variables by Kafka property. The prefix `KAFKA_` overrides Bitnami's `KAFKA_CFG_`.
 fn by_property(vars: &Vars) -> SortedMap<String, Variable<'_>> {
     let mut given = SortedMap::new();
-    let kafkas = vars.iter().filter(|(name, value)| name.starts_with("KAFKA_") && !unquoted(value).is_empty());
+    // An empty variable counts as unset, except where nothing is a value of its own.
+    let is_set =
+        |name: &str, value: &str| !unquoted(value).is_empty() || name.ends_with("_DEADLETTERQUEUE_TOPIC_NAME_PREFIX");
+    let kafkas = vars.iter().filter(|(name, value)| name.starts_with("KAFKA_") && is_set(name, value));
     let (bitnamis, plain): (Vec<_>, Vec<_>) = kafkas.partition(|(name, _)| name.starts_with("KAFKA_CFG_"));
     for (name, value) in bitnamis.into_iter().chain(plain) {
         let property = plain_name(name).trim_start_matches("KAFKA_").to_lowercase().replace('_', ".");

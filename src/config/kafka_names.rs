@@ -43,6 +43,7 @@ pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
 /// so it causes only a warning. Every property that is read from now on belongs here.
 const LENIENT: &[&str] = &[
     "broker.rack",
+    "errors.deadletterqueue.",
     "fetch.max.bytes",
     "group.consumer.assignors",
     "group.consumer.m",

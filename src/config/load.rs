@@ -6,7 +6,8 @@ use super::sources::{Environment, Origin, collect};
 use super::table::{Setting, find};
 use super::values::Values;
 use super::{
-    Config, ConfigError, EffectiveSetting, LoadedConfig, budgets, cluster, console, limits, listeners, security,
+    Config, ConfigError, EffectiveSetting, LoadedConfig, budgets, cluster, console, limits, listeners, registry,
+    security,
 };
 
 /// See [`Config::load`].
@@ -36,6 +37,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     listeners::check_distinct(&config)?;
     security::resolve(&mut config, &values, environment, &mut notes)?;
     cluster::resolve(&mut config, &values, environment)?;
+    config.console.registry = registry::resolve(&values, environment)?;
     notes.extend(config.groups.warnings());
     notes.extend(security::warnings(&config, &values)?);
     Ok(LoadedConfig { values: effective_values(&values)?, config, notes })

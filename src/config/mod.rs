@@ -52,6 +52,7 @@ mod load;
 mod memory;
 mod nearest;
 mod otel_env;
+mod registry;
 mod secret;
 mod security;
 mod settings;
@@ -76,6 +77,7 @@ pub use flags::Flags;
 pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
 pub use memory::{AvailableMemory, MemorySource};
+pub use registry::{SchemaRegistry, url as registry_url};
 pub use secret::Secret;
 pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, Source, Store, Tls};
 pub use settings::*;
@@ -132,6 +134,11 @@ impl Config {
     /// Reads, merges and validates all sources, and stops at the first error.
     pub fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
         load::load(flags, environment)
+    }
+
+    /// Reads only the settings of the schema registry, so a client needs none of the broker's files.
+    pub fn schema_registry(flags: &Flags, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {
+        registry::load(flags, environment)
     }
 
     /// Returns one startup log line per listener, with its bound and advertised addresses. `bound` has the actual

@@ -11,7 +11,7 @@ use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
     AwsVariables, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio,
-    Secret, Tls,
+    SchemaRegistry, Secret, Tls,
 };
 use crate::engine::SortedSet;
 use crate::engine::client_metrics::MAX_PUSH_BYTES;
@@ -75,7 +75,13 @@ settings! {
         read_only, Switch, "reject changes in the console; default: true if unsecured and not on loopback";
         hosts: Vec<String> = "", Hosts, "allowed console host names, besides localhost and IP addresses";
         tls = false, Switch, "serve the console over HTTPS with the broker's certificate";
+        schema_registry, Parsed(Syntax::HttpUrl), "registry with Confluent's API that describes Avro, Protobuf and JSON Schema values";
+        schema_registry_user, Parsed(Syntax::Text("a user's name")), "user for that registry";
+        schema_registry_password, PASSWORD, "that user's password, or without a user, a bearer token";
+        schema_registry_password_file, FILE, "file that contains that password";
+        schema_registry_ca_file, FILE, "PEM CA certificates for that registry; default: the system's CAs";
         [resolved] {
+            registry: Option<SchemaRegistry>,
             read_only: bool,
             /// Set if the console uses HTTPS.
             tls: Option<Tls>,
@@ -290,6 +296,10 @@ settings! {
             "how often a share group delivers a record at most";
         share_partition_max_record_locks: i32, count("records", 100, 10_000), kafka "group.share.partition.max.record.locks",
             "how far a share group may read beyond its oldest unfinished record";
+        dead_letter_prefix: String, Parsed(Syntax::Prefix), kafka "errors.deadletterqueue.topic.name.prefix",
+            "beginning of the name of every dead-letter topic; empty for any name";
+        dead_letter_auto_create: bool, Switch, kafka "errors.deadletterqueue.auto.create.topics.enable",
+            "create a share group's dead-letter topic if it is missing";
         share_max_size: Option<usize>, count("members", 1, 1_000), kafka "group.share.max.size",
             "maximum number of members in a share group; default: groups.max_size, up to 1000";
         share_max_sessions: usize, count("sessions", 1, 100_000), kafka "group.share.max.share.sessions",

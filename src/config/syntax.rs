@@ -18,6 +18,9 @@ pub(super) enum Syntax {
     SecretText(&'static str),
     /// A URL that is shown, and therefore must hold no password.
     PlainUrl(&'static str),
+    /// The beginning of a name, which may be empty.
+    Prefix,
+    HttpUrl,
     Token,
     NodeId,
     Protocol,
@@ -49,6 +52,8 @@ impl Syntax {
         Ok(match self {
             Self::File if text(value)?.contains("-----BEGIN") => return Err("it is PEM text".to_owned()),
             Self::PlainUrl(_) if text(value)?.contains(['@', '?']) => return Err("it has a user or a query".to_owned()),
+            Self::Prefix => value.as_str().ok_or("it is not text")?.to_owned(),
+            Self::HttpUrl => super::registry::url(text(value)?)?,
             Self::Store => Source::of(text(value)?).to_string(),
             Self::File | Self::Text(_) | Self::PlainUrl(_) => text(value)?.to_owned(),
             Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
@@ -80,6 +85,8 @@ impl Syntax {
             Self::Store => "a path, or PEM text",
             Self::NodeId => "a whole number from 0 to 2147483647, or ordinal",
             Self::Text(wanted) | Self::SecretText(wanted) | Self::PlainUrl(wanted) => wanted,
+            Self::Prefix => "the beginning of a name, or nothing",
+            Self::HttpUrl => super::registry::EXPECTED,
             Self::Token => "a long random text of printable ASCII without blanks",
             Self::Protocol => "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
             Self::Mechanisms => "any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER, with commas between them",

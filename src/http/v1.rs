@@ -49,6 +49,41 @@ pub struct TopicPartition {
     pub partition: i32,
 }
 
+/// Everything that one transaction has written, as far as the caller may describe it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WholeTransaction {
+    pub transactional_id: String,
+    pub producer_id: i64,
+    pub producer_epoch: i16,
+    /// `committed` or `aborted` once all its markers are written, and until then `open`.
+    pub state: String,
+    pub began_unix_ms: i64,
+    /// False if it began before the broker started, or had more partitions or offsets than the history keeps.
+    pub is_complete: bool,
+    pub partitions: Vec<WrittenPartition>,
+    /// They are the groups' offsets only if the transaction is committed.
+    pub offsets: Vec<SentOffset>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WrittenPartition {
+    pub topic: String,
+    pub partition: i32,
+    pub records: i64,
+    pub first_offset: i64,
+    pub last_offset: i64,
+    /// The first and last offset of each run of its records, or `null` if finding them would take too long or they are deleted.
+    pub ranges: Option<Vec<[i64; 2]>>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SentOffset {
+    pub group_id: String,
+    #[serde(flatten)]
+    pub location: TopicPartition,
+    pub offset: i64,
+}
+
 /// The client that last used a transactional id.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Client {

@@ -5,7 +5,7 @@ use std::iter::Sum;
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
-use super::labels::{Delivery, KeptState, Label};
+use super::labels::{Delivery, GivenUpFate, GroupKind, KeptState, Label};
 use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
@@ -57,6 +57,9 @@ pub(super) struct Groups {
     lag: GaugeVec,
     active: GaugeVec,
     deliveries: Counters<Delivery>,
+    given_up: Counters<GivenUpFate>,
+    owed_letters: IntGauge,
+    types: Gauges<GroupKind>,
     dropped: IntCounter,
     /// The groups that have their own series. The lock also keeps a scrape from seeing a partial update.
     labeled: Mutex<SortedSet<GroupId>>,
@@ -73,7 +76,8 @@ fn is_label(group: &GroupId) -> bool {
 impl Groups {
     pub(super) fn new(registrar: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let lag = "Consumer group lag in records, counted from the log start offset in assigned partitions without a \
-                   committed offset; absent after a restart until all end offsets are known";
+                   committed offset, and for a share group without the records that are done; absent after a restart until \
+                   all end offsets are known";
         let active = "1 while a consumer group has members or has committed offsets in the last ten minutes";
         let deliveries = "Deliveries of records to share groups by outcome; abandoned means that the lock or the session \
                           ended, and exhausted that the record reached the delivery limit";
@@ -89,6 +93,14 @@ impl Groups {
             lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
             active: registrar.open_gauges("group_active", active, &["group"])?,
             deliveries: registrar.counters("share_deliveries_total", deliveries, "outcome")?,
+            given_up: registrar.counters(
+                "share_given_up_total",
+                "Records that share groups rejected or delivered too often, by whether they reached a dead-letter topic",
+                "fate",
+            )?,
+            owed_letters: registrar
+                .int_gauge("share_dead_letters_waiting", "Records whose dead letters are not written yet")?,
+            types: registrar.gauges("groups_by_type", "Groups by the protocol of their members", "type")?,
             dropped,
             labeled: Mutex::default(),
         };
@@ -158,6 +170,19 @@ impl Metrics {
         ] {
             self.groups.deliveries.add(outcome, records);
         }
+    }
+
+    pub fn records_given_up(&self, fate: GivenUpFate, records: u64) {
+        self.groups.given_up.add(fate, records);
+    }
+
+    pub fn set_owed_letters(&self, records: u64) {
+        self.groups.owed_letters.set(count(records));
+    }
+
+    /// `groups` is in the order of the engine's `GroupType::ALL`.
+    pub fn set_group_types(&self, groups: &[u64]) {
+        GroupKind::ALL.iter().zip(groups).for_each(|(kind, groups)| self.groups.types.set(*kind, count(*groups)));
     }
 
     /// `bytes` is in the order of the engine's `StateKind::ALL`.

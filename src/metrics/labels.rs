@@ -85,6 +85,19 @@ labels! {
         Exhausted = "exhausted",
     }
 
+    /// What became of a record that a share group gave up.
+    GivenUpFate {
+        DeadLetter = "dead_letter",
+        Dropped = "dropped",
+    }
+
+    /// The protocol of a group's members.
+    GroupKind {
+        Classic = "classic",
+        Consumer = "consumer",
+        Share = "share",
+    }
+
     /// A kind of state that counts against `memory.state_bytes`.
     KeptState {
         Topics = "topics",

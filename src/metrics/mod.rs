@@ -49,9 +49,9 @@ pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
     AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
-    DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GroupState, Invariant, KeptState, LagTo,
-    MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError, SyncedFile,
-    TransactionState, Verified,
+    DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind, GroupState, Invariant,
+    KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError,
+    SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};

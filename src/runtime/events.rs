@@ -17,11 +17,15 @@ use parking_lot::Mutex;
 use crate::config::Durability;
 use crate::engine::access::Principal;
 use crate::engine::batch::Header;
-use crate::engine::group::share::Tally;
+use crate::engine::coordinator::dead_letters::Buried;
+use crate::engine::group::share::letters::Origin;
+use crate::engine::group::share::{Cause, DeadRun, Tally};
 use crate::engine::group::{Departure, DepartureReason};
 use crate::engine::txn::end::{EndCause, PendingMarkers};
 use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId};
+use crate::engine::{
+    GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId,
+};
 use crate::metrics::{Metrics, PreviousClient, SequenceError};
 use crate::runtime::fencing::{ConnectedClients, Fencing, FencingLog};
 use crate::runtime::history::History;
@@ -41,8 +45,8 @@ pub const MAX_NAMED_PARTITIONS: usize = 256;
 pub enum Event<'a> {
     /// A transaction's first addition is stored. Emitted only if [`Events::is_recorded`].
     Begun { number: u64, id: TransactionalId, producer: Producer, now: Now },
-    /// Partitions, a group or a number of its offsets were added. Emitted only if [`Events::has_history`].
-    Added { producer: Producer, addition: Addition, offsets: usize },
+    /// Partitions, a group or offsets of a group were added. Emitted only if [`Events::has_history`].
+    Added { producer: Producer, addition: Addition, offsets: Box<[(PartitionId, Offset)]> },
     /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
     BatchesAppended { part: PartitionId, batches: &'a [Header] },
     /// A seal round has started, or a request that fences the producer has joined it.
@@ -87,7 +91,9 @@ pub enum Event<'a> {
     /// A member left its group or was removed from it.
     MemberLost { group: GroupId, departure: Departure },
     /// Records of a share group were acknowledged or taken back.
-    DeliveriesEnded { group: GroupId, topic: TopicName, partition: i32, tally: Tally, now: Now },
+    DeliveriesEnded { tally: Tally },
+    /// Records that a share group has given up are in its dead-letter topic, or are dropped.
+    GivenUp(Box<(Origin, Buried)>),
     /// An ACL, a credential or a quota was changed. `change` is escaped and contains no secrets.
     AccessChanged { by: Principal, change: String },
 }
@@ -259,13 +265,7 @@ impl Events {
                 tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
             }
             Event::MemberLost { group, departure } => log_member_lost(group, departure),
-            Event::DeliveriesEnded { group, topic, partition, tally, now } if tally.exhausted > 0 => {
-                let what = "a share group gave up on records that were delivered share.delivery.count.limit times";
-                if let Some(silenced) = self.warnings.admits(what, *now) {
-                    let (group, topic, records) = (group.as_str(), topic.as_str(), tally.exhausted);
-                    tracing::warn!(?group, topic, partition, records, silenced, "{what}");
-                }
-            }
+            Event::GivenUp(given_up) => log_dropped(&given_up.0, &given_up.1),
             Event::AccessChanged { by, change } => {
                 tracing::info!(target: "oncelog::audit", by = ?by.as_str(), "{change}")
             }
@@ -311,6 +311,26 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
         | DepartureReason::DidNotRevoke
         | DepartureReason::GroupFull => {
             tracing::warn!(?group, ?member_id, ?client_id, host, ?why, silent_ms, members_left, "a group lost a member")
+        }
+    }
+}
+
+/// This line is the only trace of the records, so it has no rate limit of its own.
+fn log_dropped(Origin { group, topic, partition }: &Origin, Buried { runs, dropped }: &Buried) {
+    let Some(why) = dropped else { return };
+    let (group, topic) = (group.as_str(), topic.as_str());
+    for cause in [Cause::Rejected, Cause::Exhausted] {
+        let runs: Vec<DeadRun> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
+        let range = |run: &DeadRun| match (run.offsets.start, run.offsets.end - 1) {
+            (first, last) if first == last => first.to_string(),
+            (first, last) => format!("{first}-{last}"),
+        };
+        if !runs.is_empty() {
+            let (records, offsets) = (DeadRun::records(&runs), runs.iter().map(range).collect::<Vec<_>>().join(","));
+            tracing::warn!(
+                ?group, topic, partition, %offsets, records, cause = cause.name(),
+                "a share group gave up on records, and they have no dead letters because {why}"
+            );
         }
     }
 }

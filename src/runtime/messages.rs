@@ -6,7 +6,7 @@ mod share;
 use std::sync::Arc;
 
 pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
-pub use share::{ShareCommand, ShareReply};
+pub use share::{ShareCommand, ShareDetails, ShareReply};
 
 pub use crate::engine::TopicKey;
 use crate::engine::access::{self, Access, Principal};
@@ -386,6 +386,10 @@ pub struct CoordinatorGauges {
     pub exhausted_soon: u64,
     /// Groups by state, in the order of `STATE_NAMES`.
     pub groups: [u64; 5],
+    /// Groups by type, in the order of `GroupType::ALL`.
+    pub group_types: [u64; 3],
+    /// Records of share groups whose dead letters are not written yet.
+    pub owed_letters: u64,
     /// The members of all groups.
     pub members: u64,
     /// The memory of each kind of state, in the order of `StateKind::ALL`.

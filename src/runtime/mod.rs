@@ -16,6 +16,7 @@ pub mod codec_pool;
 pub mod compaction;
 mod consumer_groups;
 pub mod coordinator;
+pub mod courier;
 pub mod declared;
 pub mod denials;
 pub mod disk_space;

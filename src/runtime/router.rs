@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::metrics::Metrics;
+use crate::runtime::compaction::status::Statuses;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
 use crate::runtime::partitions::Partitions;
@@ -28,6 +29,7 @@ pub struct Router {
     pub coordinator: Inbox,
     pub partitions: Arc<Partitions>,
     pub rounds: Arc<Rounds>,
+    pub compaction: Statuses,
     catalog: watch::Sender<Arc<Catalog>>,
     access: RwLock<Arc<Access>>,
     /// Whether `access` has a quota. It spares every Produce and Fetch the lock while there is none.
@@ -58,6 +60,7 @@ impl Router {
             coordinator,
             partitions,
             rounds: Arc::default(),
+            compaction: Statuses::default(),
             catalog,
             has_quotas: AtomicBool::new(!access.quotas.is_empty()),
             access: RwLock::new(access),

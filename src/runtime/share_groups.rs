@@ -9,7 +9,9 @@ use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
 use crate::runtime::broker::{Broker, expect_reply};
-use crate::runtime::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareReply, StateQuery};
+use crate::runtime::messages::{
+    Command, CoordinatorMessage, Reply, ShareCommand, ShareDetails, ShareReply, StateQuery,
+};
 use crate::runtime::router::Router;
 
 /// Ends the share sessions of a connection when it is dropped, so that other members get their records at once.
@@ -75,6 +77,10 @@ impl Broker {
     /// DescribeShareGroupOffsets.
     pub async fn share_progress(&self, id: GroupId) -> Result<Vec<(PartitionId, ShareProgress)>, Refusal> {
         expect_reply!(ShareReply::Progress, self.ask(ShareCommand::Progress(id)).await?)
+    }
+
+    pub async fn share_details(&self, id: GroupId) -> Result<ShareDetails, Refusal> {
+        expect_reply!(ShareReply::Inspected, self.ask(ShareCommand::Inspect(id)).await?)
     }
 
     /// AlterShareGroupOffsets.

@@ -19,6 +19,7 @@ pub fn check(config: &Config) -> Result<(), StartError> {
         tls.map_or(Ok(()), |tls| Acceptor::check(name, tls, |store| is_generated(config, store)))
             .map_err(StartError)?;
     }
+    crate::http::console::check_registry(&config.console).map_err(StartError)?;
     let mut oauth = config.sasl.oauth.iter().chain(listeners().filter_map(|(_, listener)| listener.oauth.as_ref()));
     oauth.try_for_each(Tokens::check).map_err(unusable_jwks)?;
     declared::check_as_new(config)?;

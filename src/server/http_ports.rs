@@ -25,6 +25,7 @@ pub(super) struct ConsolePort {
 
 impl ConsolePort {
     pub(super) fn bind(settings: &Console) -> Result<Option<Self>, StartError> {
+        console::check_registry(settings).map_err(StartError)?;
         let (at, is_required) = match &settings.bind {
             ConsoleBind::Off => return Ok(None),
             ConsoleBind::IfFree(at) => (at, false),

@@ -57,6 +57,7 @@ use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::cluster::Leadership;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
+use crate::runtime::courier;
 use crate::runtime::events::{Events, TxnTracer};
 use crate::runtime::faults::Faults;
 use crate::runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
@@ -204,6 +205,7 @@ fn accept(
         }
     };
     serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));
+    serving.spawn(|stopping| courier::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
     serving.spawn(|stopping| admin::open_queued_partitions(ops, stopping));
     Ok(serving)
 }

@@ -196,6 +196,25 @@ pub fn write_start_offsets(version: i16, groups: Vec<GroupStarts>) -> Vec<Bytes>
     out.end()
 }
 
+/// Reads the body of a DescribeShareGroupOffsets response.
+pub fn read_start_offsets(version: i16, body: &[u8]) -> Result<Vec<GroupStarts>, Malformed> {
+    let error = |from: &mut Cursor<'_>| {
+        let code = i16::from_be_bytes(from.exactly()?);
+        blob(from).map(|_message| code)
+    };
+    let partition = |from: &mut Cursor<'_>| {
+        let (index, start, _leader_epoch) = (from.i32()?, Offset::from_be_bytes(from.exactly()?), from.i32()?);
+        let lag = if version >= 1 { i64::from_be_bytes(from.exactly()?) } else { -1 };
+        Ok(StartOffset { index, start, lag, error_code: error(from)? })
+    };
+    let topic = |from: &mut Cursor<'_>| Ok((text(from)?, TopicId(from.exactly()?), structs(from, partition)?));
+    let from = &mut Cursor::new(body);
+    let _throttle_ms = from.i32()?;
+    structs(from, |from| {
+        Ok(GroupStarts { group: text(from)?, topics: structs(from, topic)?, error_code: error(from)? })
+    })
+}
+
 /// Writes a code and a null message.
 fn put_error(out: &mut Writer<Bytes>, code: i16) {
     out.head.put_i16(code);

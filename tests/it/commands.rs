@@ -29,12 +29,12 @@ pub(crate) fn told(broker: &TestBroker, line: &str) -> String {
     said.stdout
 }
 
-fn told_json(broker: &TestBroker, line: &str) -> Value {
+pub(crate) fn told_json(broker: &TestBroker, line: &str) -> Value {
     serde_json::from_str(&told(broker, &format!("{line} --json"))).unwrap()
 }
 
 /// Asserts that the command fails with one line that contains all of these words.
-fn refused(broker: &TestBroker, line: &str, words: &[&str]) {
+pub(crate) fn refused(broker: &TestBroker, line: &str, words: &[&str]) {
     let said = ask(broker.address(), line);
     assert_eq!((said.code, said.stdout.as_str(), said.stderr.lines().count()), (Some(1), "", 1), "{line}: {said:?}");
     for word in words {
@@ -156,7 +156,7 @@ fn groups_and_how_far_they_are_behind() {
     behind(&mut client);
     let member = client.join("g", "consumer", &reads("t"));
     assert_eq!(client.sync("g", &member, &first_of("t")), 0);
-    assert_eq!(told(&broker, "group list"), "GROUP  STATE   PROTOCOL\ng      Stable  consumer\n");
+    assert_eq!(told(&broker, "group list"), "GROUP  STATE   PROTOCOL  TYPE\ng      Stable  consumer  classic\n");
     let shown = told(&broker, "group show g");
     for line in [
         "state     Stable\nassignor  range\n",
@@ -304,4 +304,47 @@ fn more_replicas_are_refused_unless_a_setting_accepts_them() {
         assert_eq!(answer.error_message.unwrap_or_default().contains("topics.accept_replication_factor"), !accepts);
         assert!(accepts || server.log().contains("topics.accept_replication_factor"));
     }
+}
+
+#[test]
+fn settings_of_groups_and_quotas_are_set_listed_and_removed() {
+    let broker = TestBroker::start();
+    assert_eq!(told(&broker, "group set g share.delivery.count.limit=3"), "group g has its new settings\n");
+    let limit = || {
+        told(&broker, "group settings g")
+            .lines()
+            .find(|line| line.contains("count.limit"))
+            .unwrap()
+            .split_whitespace()
+            .skip(1)
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    assert_eq!(limit(), "3 this group");
+    refused(&broker, "group set g share.delivery.count.limit=1", &["from 2 to 25"]);
+    refused(&broker, "group set g --remove share.limit", &["groups have no setting"]);
+    assert_eq!(told_json(&broker, "group set g --remove share.delivery.count.limit")["group"], "g");
+    assert_eq!(limit(), "5 all groups");
+
+    assert_eq!(told(&broker, "quota"), "there are no quotas\n");
+    told(&broker, "quota set --of-user alice --default-client-id producer_byte_rate=1000 consumer_byte_rate=2000");
+    broker.call(
+        "PATCH /v1/quotas",
+        r#"{"entity": {"client-id": "app"}, "rates": {"consumer_byte_rate": "1MiB"}}"#,
+        200,
+    );
+    for wrong in
+        [r#"{"entity": {}, "rates": {}}"#, r#"{"entity": {"user": "a"}, "rates": {"consumer_byte_rate": "fast"}}"#]
+    {
+        broker.call("PATCH /v1/quotas", wrong, 400);
+    }
+    refused(&broker, "quota set --default-user request_percentage=5", &["does not enforce request_percentage"]);
+    refused(&broker, "quota remove --of-user alice", &["no such quota for user alice"]);
+    told(&broker, "quota remove --of-user alice --default-client-id consumer_byte_rate");
+    let listed = "FOR                            QUOTA               VALUE\n\
+                  client-id app                  consumer_byte_rate  1048576\n\
+                  user alice, default client-id  producer_byte_rate  1000\n";
+    assert_eq!(told(&broker, "quota list"), listed);
+    let alice = json!({"entity": {"user": "alice", "client-id": null}, "rates": {"producer_byte_rate": 1000}});
+    assert_eq!(broker.get("quotas")["items"][1], alice);
 }

@@ -100,6 +100,9 @@ fn a_topic_that_becomes_compacted_keeps_its_keyless_records_and_is_found_unopene
     broker.start_again(|_| {});
     eventually("a pass", || (metric(&broker, "oncelog_compaction_passes_total") > 0.0).then_some(()));
     assert_eq!(broker.connect().read_all("t", 0, ALL), ["value-0", "value-1", "a=2"], "C-78");
+    let shown =
+        eventually("the console", || Some(broker.get("topics/t")).filter(|it| it["compaction"]["dirty_bytes"] == 0));
+    assert!(shown["may_purge"] == false && shown["compaction"]["freed_bytes"].as_u64() > Some(0), "{shown}");
 }
 
 #[test]

@@ -233,6 +233,8 @@ const SET_OTHERWISE: &[(&str, &str)] = &[
     ("compression.zstd.level", "-5"),
     ("connections.max.idle.ms", "60000"),
     ("delete.topic.enable", "false"),
+    ("errors.deadletterqueue.auto.create.topics.enable", "true"),
+    ("errors.deadletterqueue.topic.name.prefix", "dead-"),
     ("fetch.max.bytes", "5000000"),
     ("group.consumer.assignors", "range"),
     ("group.consumer.heartbeat.interval.ms", "2000"),

@@ -14,7 +14,7 @@ use crate::quotas;
 use crate::raw::batch::{Batch, Codec};
 
 /// A command line, its input, its exit code, and then its whole output or a part of its error.
-type Step<'a> = (&'a str, &'a str, i32, &'a str);
+pub(crate) type Step<'a> = (&'a str, &'a str, i32, &'a str);
 
 fn command(broker: &TestBroker, line: &str) -> Command {
     let mut command = oncelog(broker.dir().path());
@@ -40,7 +40,7 @@ fn finish(child: Child) -> (i32, String) {
     (said.status.code().unwrap(), String::from_utf8(text).unwrap())
 }
 
-fn play(broker: &TestBroker, steps: &[Step<'_>]) {
+pub(crate) fn play(broker: &TestBroker, steps: &[Step<'_>]) {
     for (line, input, code, expected) in steps {
         let (ended, text) = finish(start(broker, line, input));
         let is_expected = if *code == 0 { text == *expected } else { text.contains(expected) };
@@ -52,7 +52,7 @@ fn signal(child: &Child, signal: Signal) {
     kill_process(Pid::from_child(child), signal).unwrap();
 }
 
-fn json_lines(text: &str) -> Vec<Value> {
+pub(crate) fn json_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 

@@ -1,5 +1,7 @@
 //! Share groups (KIP-932) over the wire. `conformance/replay` compares each response with Kafka's.
 
+mod dead_letters;
+
 use std::ops::RangeInclusive;
 
 use kafka_protocol::messages::alter_share_group_offsets_request::{

@@ -1,52 +1,25 @@
 """Registers schemas through the Confluent-compatible API. The registry has no other storage than its topics."""
 
 import json
-import os
-import re
 from collections.abc import Callable
-from pathlib import Path
 
-import launch
-from checks import CheckFailed
+from frameworks.apicurio import Registry
 from frameworks.broker import Broker, Killable, outlast
-from frameworks.process import Process
 from frameworks.rest import Response, call
-from frameworks.scenarios import CACHE, WORK, check, play, same, until
+from frameworks.scenarios import CACHE, check, play, same
 from members import Change
 
 SUBJECTS = [f"subject-{number}" for number in range(5)]
 
-
-def modern_java() -> Path:
-    homes = [Path(os.environ["JAVA_HOME"])] if "JAVA_HOME" in os.environ else []
-    for home in [*homes, *sorted(Path("/usr/lib/jvm").glob("*"))]:
-        release = home / "release"
-        version = re.search(r'JAVA_VERSION="(\d+)', release.read_text()) if release.exists() else None
-        if version and int(version[1]) >= 21:
-            return home / "bin/java"
-    raise CheckFailed("Apicurio Registry needs Java 21 or later; set JAVA_HOME")
-
-
 broker = Broker()
-port = launch.reserve_port()
-settings = {
-    "apicurio.storage.kind": "kafkasql",
-    "apicurio.kafkasql.bootstrap.servers": broker.address,
-    "quarkus.http.host": "127.0.0.1",
-    "quarkus.http.port": port,
-    "quarkus.management.host": "127.0.0.1",
-    "quarkus.management.port": (management_port := launch.reserve_port()),
-    "java.io.tmpdir": WORK,
-}
-options = [*os.environ["JVM"].split()[1:], *(f"-D{name}={value}" for name, value in settings.items())]
-registry = Process("registry", [modern_java(), *options, "-jar", CACHE / "lib/quarkus-run.jar"])
+registry = Registry(CACHE / "lib", broker.address)
 # The id and the schema of each subject's versions, from version 1 on.
 registered: dict[str, list[tuple[int, object]]] = {}
 ids: set[int] = set()
 
 
 def api(method: str, path: str, body: object = None) -> Response:
-    return call(method, f"http://127.0.0.1:{port}/apis/ccompat/v7/{path}", body)
+    return call(method, f"{registry.url}/{path}", body)
 
 
 def schema_of(subject: str, fields: int, kind: str = "int") -> object:
@@ -64,15 +37,6 @@ def register(subject: str) -> None:
     versions.append((response.body["id"], schema))
 
 
-def start() -> None:
-    def is_ready() -> bool:
-        registry.check_alive()
-        return call("GET", f"http://127.0.0.1:{management_port}/health/ready").status == 200
-
-    registry.start()
-    until("the registry is ready", is_ready)
-
-
 def verify() -> str:
     same("subjects", sorted(registered), sorted(api("GET", "subjects").body))
     for subject, versions in registered.items():
@@ -88,7 +52,7 @@ def verify() -> str:
 
 def schemas() -> str:
     broker.start()
-    start()
+    registry.start()
     for subject in SUBJECTS * 3:
         register(subject)
     same("status of a new rule", 200, api("PUT", f"config/{SUBJECTS[0]}", {"compatibility": "BACKWARD"}).status)
@@ -103,7 +67,7 @@ def restart(*others: Killable) -> str:
         process.kill()
     for process in others:
         process.start()
-    start()
+    registry.start()
     verify()
     for subject in list(registered):
         register(subject)

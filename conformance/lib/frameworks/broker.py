@@ -64,8 +64,8 @@ class Broker:
     It takes settings from the environment too, so that a stack can be run with others.
     """
 
-    def __init__(self, name: str = "broker") -> None:
-        settings = ["topics.compaction_check_interval_ms=500"]
+    def __init__(self, name: str = "broker", more_settings: Iterable[str] = ()) -> None:
+        settings = ["topics.compaction_check_interval_ms=500", *more_settings]
         program, place = os.environ["BROKER_BIN"], WORK / name
         self.cluster = Cluster(program, place, settings) if os.environ["BROKERS"] != "1" else None
         self._servers = self.cluster or launch.Broker([program], place, WORK / f"{name}.log", settings, os.environ)
@@ -75,6 +75,11 @@ class Broker:
     def address(self) -> str:
         """The bootstrap servers, which in a cluster are its present followers."""
         return self._servers.address
+
+    @property
+    def leader(self) -> launch.Broker:
+        """The single node, or the member that leads now."""
+        return self._servers if isinstance(self._servers, launch.Broker) else self._servers.leader()
 
     def start(self) -> None:
         self._servers.start()
@@ -124,9 +129,11 @@ class Broker:
         found = self.admin.list_topics(timeout=WAIT_S).topics.get(topic)
         return sorted(found.partitions) if found else []
 
-    def write(self, topic: str, records: Iterable[Record], commit: bool = True) -> None:
+    def write(
+        self, topic: str, records: Iterable[Record], commit: bool = True, settings: Mapping[str, int] | None = None
+    ) -> None:
         """Writes the records in one transaction."""
-        producer = Producer({**self._client, "transactional.id": "conformance"})
+        producer = Producer({**self._client, "transactional.id": "conformance", **(settings or {})})
         producer.init_transactions(WAIT_S)
         producer.begin_transaction()
         # Without this, librdkafka looks the topic up only after a second.

@@ -29,6 +29,15 @@ download_jars() {
     echo "$wanted" > "$dir/.complete"
 }
 
+# unpack_once DIR: unpacks the archive of a Quarkus application that `jars` has put in DIR.
+unpack_once() {
+    locked "$1" unpack_archive "$1"
+}
+
+unpack_archive() {
+    [ -d "$1/app" ] || tar -xzf "$1"/*.tar.gz -C "$1"
+}
+
 # compile CLASSES JARS SOURCE...: compiles a client together with the shared classes, unless CLASSES is current.
 compile() {
     locked "$1" compile_changed "$@"

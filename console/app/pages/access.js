@@ -1,4 +1,4 @@
-// The page of users and ACLs.
+// The page of users, ACLs and quotas.
 import { ask, change, useAsk } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, useKeys } from '../keys.js';
@@ -8,13 +8,14 @@ import { Confirm } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { count, counted } from '../words.js';
+import { Quotas } from './quotas.js';
 
 /** @import * as T from '../types.js' */
 
 /** @type {Record<string, string[]>} */
 const OPERATIONS = {
   topic: ['Read', 'Write', 'Describe', 'Create', 'Delete', 'Alter', 'DescribeConfigs', 'AlterConfigs', 'All'],
-  group: ['Read', 'Describe', 'Delete', 'All'],
+  group: ['Read', 'Describe', 'Delete', 'DescribeConfigs', 'AlterConfigs', 'All'],
   'transactional id': ['Write', 'Describe', 'All'],
   cluster: ['Describe', 'Alter', 'Create', 'DescribeConfigs', 'AlterConfigs', 'IdempotentWrite', 'ClusterAction', 'All'],
 };
@@ -65,6 +66,7 @@ export function Access({ query }) {
     ${answer?.rules && html`${answer.rules.length > 0 ? html`<${Table} stack caption="Rules" columns=${rules} items=${answer.rules} keyOf=${(/** @type {T.Rule} */ rule) => JSON.stringify(rule)} />` : html`<p class="dim">None.</p>`}
       <${Shortened} page=${{ total: answer.total_rules, items: answer.rules }} filtered />
       <p class="scan wrap">What no rule allows is refused${answer.allow_everyone_if_no_acl_found && ', except on resources that have no rule at all'}. “May not” wins over “may”.${answer.super_users.length > 0 && ` Super users may do everything: ${visible(answer.super_users.join('; '))}.`}</p>`}
+    ${broker && html`<${Quotas} broker=${broker} />`}
     ${dialog}`;
 }
 

@@ -1,20 +1,27 @@
-// One group: first the reason for its lag, then offsets, members, and the way to reset them.
-import { now, useAsk, useTick } from '../api.js';
+// One group: first the reason for its lag, then offsets and members. Its settings are a tab, which needs no group yet.
+import { change, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
-import { needs } from '../rights.js';
-import { Link } from '../router.js';
+import { may, needs } from '../rights.js';
+import { go, Link } from '../router.js';
 import { Failed, Notice, Waiting } from '../ui/bits.js';
+import { Confirm } from '../ui/dialog.js';
 import { WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, countOrUnknown, GROUP_STATES, left, place } from '../words.js';
+import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place } from '../words.js';
 import { Missing } from './missing.js';
+import { Queue, QUEUED } from './queue.js';
 import { Reset } from './reset.js';
+import { Change } from './settings.js';
 
 /** @import * as T from '../types.js' */
 
-/** Offsets that the group may not read yet. One that is beyond the last stable offset reads uncommitted records, and waits for no transaction. @param {T.Committed} each */
-const heldBack = ({ committed_offset: next, last_stable_offset: stable, high_watermark: end }) => (stable === null || end === null || (next ?? 0) > stable ? 0 : end - stable);
+const TABS = [['', 'Progress'], ['settings', 'Settings']];
+
+/** Offsets that a transaction has kept from the group for a while. A group that reads uncommitted records waits for none. @param {T.Committed} each */
+function heldBack({ committed_offset: next, last_stable_offset: stable, lag_stable: readable, lag_high_watermark: all, holder }) {
+  return !holder || !isLong(now() - holder.started_unix_ms) || stable === null || (next ?? 0) > stable ? 0 : (all ?? 0) - (readable ?? 0);
+}
 
 /** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
@@ -26,40 +33,90 @@ function Why({ group }) {
   const held = waits.map(({ at, done, waiting, holder }) => html`<p><strong>${at}: ${done ? 'this group has read all it may.' : `${counted(waiting, 'offset is', 'offsets are')} held back.`}</strong> ${done ? `${counted(waiting, 'offset waits', 'offsets wait')} for ` : 'They wait for '}<${WaitedFor} holder=${holder} /></p>`);
   if (group.diagnosis === 'stopped') return html`<${Notice} kind="bad"><p><strong>Nobody reads.</strong> The group has no members; ${counted(own, 'offset waits', 'offsets wait')} for one.</p></${Notice}>`;
   if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> Generation ${group.generation}; nobody reads while partitions are handed out. Most often a member takes longer than its <code>max.poll.interval.ms</code>, or starts and ends in a loop.</p></${Notice}>`;
-  if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers fall behind.</strong> ${counted(own, 'offset')} could be read now. No transaction holds ${waits.length > 0 ? 'these' : 'them'} back: it is the members' own work.</p>${held}</${Notice}>`;
+  if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers fall behind.</strong> ${counted(own, 'offset')} could be ${group.share ? 'done' : 'read'} now. No transaction holds ${waits.length > 0 ? 'these' : 'them'} back: it is the members' own work.</p>${held}</${Notice}>`;
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>Its lag is not known in ${counted(unknown, 'partition')}.</strong> It has committed nothing there yet, or the partition cannot be read.${own > 0 && ` Elsewhere: ${counted(own, 'offset')} to go.`}</p></${Notice}>`;
   return html`<${Notice} kind="good"><p><strong>It keeps up.</strong> ${own === 0 ? 'Everything that can be read has been read.' : `${counted(own, 'offset')} to go.`}</p></${Notice}>`;
 }
 
-/** @param {{ id: string }} props */
-export function Group({ id }) {
-  const { answer: group, problem, since_ms, again } = useAsk(`/v1/groups/${encodeURIComponent(id)}`, {}, { every_ms: 2000 });
-  const [moving, move] = useState(false);
+/** @param {T.Committed} each */
+const partition = (each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.committed_offset === null ? undefined : `offset:${each.committed_offset}` }}>${place(each)}</${Link}>`;
+
+/** @type {T.Column<T.Committed>} */
+const LAG_TO_END = { head: 'Lag to the end', number: true, cell: (each) => html`<span class=${heldBack(each) > 0 ? 'open-text' : ''}>${countOrUnknown(each.lag_high_watermark)}</span>`, hint: 'To the high watermark' };
+
+/** @type {T.Column<T.Committed>[]} */
+const OFFSETS = [
+  { head: 'Partition', wide: true, cell: partition },
+  { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${count(each.committed_offset)}${each.pending_txn && html` <small title="Waits for the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset: where the group reads on' },
+  { head: 'Lag', number: true, cell: (each) => countOrUnknown(left(each)), hint: 'Records up to the last stable offset' }, LAG_TO_END,
+  { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${each.owner} cut=${40} />`) },
+  { head: 'Committed', number: true, rank: 3, cell: (each) => (each.committed_unix_ms ? ago(now() - each.committed_unix_ms) : '') },
+];
+
+/** @type {T.Column<T.Committed>[]} */
+const STARTS = [
+  { head: 'Partition', wide: true, cell: partition }, { head: 'Start offset', number: true, cell: (each) => count(each.committed_offset), hint: 'The first record that is not done' }, ...QUEUED,
+  { head: 'Lag', number: true, cell: (each) => countOrUnknown(left(each)), hint: 'Offsets that the group can get and has not finished' }, LAG_TO_END,
+];
+
+/** @param {T.Member} member */
+const readBy = (member) => [...member.partitions.map(([topic, list]) => `${topic} ${list.join(', ')}`), ...member.shared_topics.map((topic) => `all of ${topic}`)].join('; ');
+
+/** @type {T.Column<T.Member>[]} */
+const MEMBERS = [
+  { head: 'Member', wide: true, cell: (each) => html`<${Raw} text=${each.client_id || 'no name'} cut=${80} />` }, { head: 'Address', rank: 2, cell: (each) => html`<span class="figure">${each.address}</span>` },
+  { head: 'Partitions', wide: true, cell: (each) => visible(readBy(each)) || html`<span class="dim">none</span>` },
+];
+
+/** @param {{ id: string, tab?: string }} props */
+export function Group({ id, tab = '' }) {
+  const path = /** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}`);
+  const { answer, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
+  const [asked, setAsked] = useState(/** @type {'reset' | 'delete' | null} */ (null));
   useTick(1000);
-  if (problem?.status === 404) return html`<${Missing} what="group" name=${id} />`;
-  /** @type {T.Column<T.Committed>[]} */
-  const offsets = [
-    { head: 'Partition', wide: true, cell: (each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.committed_offset === null ? undefined : `offset:${each.committed_offset}` }}>${place(each)}</${Link}>` },
-    { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${count(each.committed_offset)}${each.pending_txn && html` <small title="Waits for the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset: where the group reads on' },
-    { head: 'Lag', number: true, cell: (each) => countOrUnknown(left(each)), hint: 'Records up to the last stable offset' },
-    { head: 'Lag to the end', number: true, cell: (each) => html`<span class=${each.holder && heldBack(each) > 0 ? 'open-text' : ''}>${countOrUnknown(each.lag_high_watermark)}</span>`, hint: 'To the high watermark' },
-    { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${each.owner} cut=${40} />`) },
-    { head: 'Committed', number: true, rank: 3, cell: (each) => (each.committed_unix_ms ? ago(now() - each.committed_unix_ms) : '') },
-  ];
-  /** @type {T.Column<T.Member>[]} */
-  const members = [
-    { head: 'Member', wide: true, cell: (each) => html`<${Raw} text=${each.client_id || 'no name'} cut=${80} />` }, { head: 'Address', rank: 2, cell: (each) => html`<span class="figure">${each.address}</span>` },
-    { head: 'Partitions', wide: true, cell: (each) => (each.partitions.length ? visible(each.partitions.map(([topic, list]) => `${topic} ${list.join(', ')}`).join('; ')) : html`<span class="dim">none</span>`) },
-  ];
+  const absent = problem?.status === 404;
+  const group = absent ? null : answer;
+  if (!TABS.some(([key]) => key === tab)) return html`<${Missing} />`;
+  if (absent && tab === '') return html`<${Missing} what="group" name=${id} />`;
+  const running = !!group?.members.length;
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['groups']}>Groups</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>
-      ${group && html`<p class="dim facts-line">${GROUP_STATES[group.state]}${group.members.length ? `, ${counted(group.members.length, 'member')}` : ''}, generation ${group.generation}</p>`}<span class="push"></span>
-      <button type="button" disabled=${!group || group.members.length > 0} title=${group?.members.length ? 'Stop its members first: a running group commits over it' : ''} ...${needs(group, 'Read')} onClick=${() => move(true)}>Reset offsets…</button></header>
-    <${Failed} ...${{ problem, since_ms, again }} />${!group && !problem && html`<${Waiting} />`}
-    ${group && html`<${Why} group=${group} />
-      <h2 class="section">Offsets</h2><${Table} stack caption="Offsets of ${id}" columns=${offsets} items=${group.offsets} keyOf=${place} />
-      <h2 class="section">Members</h2>${group.members.length ? html`<${Table} stack caption="Members of ${id}" columns=${members} items=${group.members} keyOf="member_id" />` : html`<p class="dim">None. The offsets are kept.</p>`}
-      ${group.members.length > 0 && html`<p class="scan">Offsets can be reset when no member runs: a running group would commit over them.</p>`}`}
-    ${moving && html`<${Reset} group=${group} onClose=${() => move(false)} />`}`;
+      ${group && html`<p class="dim facts-line">${GROUP_TYPES[group.group_type][1]}, ${GROUP_STATES[group.state]}${running ? `, ${counted(group.members.length, 'member')}` : ''}, ${group.group_type === 'classic' ? 'generation' : 'epoch'} ${group.generation}</p>`}
+      ${absent && html`<p class="dim facts-line">No member has joined it yet.</p>`}<span class="push"></span>
+      <button type="button" disabled=${!group} ...${needs(group, 'Read', running && 'Stop its members first: a running group commits over it')} onClick=${() => setAsked('reset')}>Reset offsets…</button>
+      <button type="button" class="danger" disabled=${!group} ...${needs(group, 'Delete', running && 'A group with members cannot be deleted')} onClick=${() => setAsked('delete')}>Delete group…</button></header>
+    ${!absent && html`<${Failed} ...${{ problem, since_ms, again }} />`}
+    <nav class="tabs" aria-label="Parts of the group">${TABS.map(([key, text]) => html`<${Link} to=${['groups', id, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
+    ${!group && !problem && html`<${Waiting} />`}
+    ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
+    ${tab === '' && group && html`<${Why} group=${group} />
+      <h2 class="section">Offsets</h2><${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />
+      ${group.share && html`<${Queue} group=${group} queue=${group.share} />`}
+      <h2 class="section">Members</h2>${running ? html`<${Table} stack caption="Members of ${id}" columns=${MEMBERS} items=${group.members} keyOf="member_id" />` : html`<p class="dim">None. The offsets are kept.</p>`}
+      ${running && html`<p class="scan">Offsets can be reset, and the group deleted, when no member runs.</p>`}`}
+    ${group && asked === 'reset' && html`<${Reset} group=${group} onClose=${() => setAsked(null)} />`}
+    ${asked === 'delete' && html`<${Confirm} title="Delete this group?" action="Delete group" type=${id.length > 40 ? 'delete' : id} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path); go(['groups']); }}>
+      <p>Its offsets will be gone${group?.share ? ', with what it knows about each record and the dead letters that are not written yet' : ''}. A member that joins later starts as in a new group. Its settings stay.</p></${Confirm}>`}`;
+}
+
+/** A setting of another type of group has no effect on this one. @type {Record<string, RegExp>} */
+const APPLYING = { share: /^(share|errors)\./, consumer: /^consumer\./, classic: /^consumer\./ };
+
+/** @param {{ path: `/v1/groups/${string}`, group: T.GroupDetail | null }} props */
+function Settings({ path, group }) {
+  const { answer, problem, again } = useAsk(may(group, 'DescribeConfigs') ? /** @type {const} */ (`${path}/settings`) : null);
+  const [asked, setAsked] = useState(/** @type {T.Setting | null} */ (null));
+  if (!may(group, 'DescribeConfigs')) return html`<p class="scan">Its settings need the right DescribeConfigs.</p>`;
+  if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
+  /** @type {T.Column<T.Setting>[]} */
+  const columns = [
+    { head: 'Setting', wide: true, cell: (each) => html`<code>${each.name}</code>` }, { head: 'Value', wide: true, cell: (each) => (each.value ? html`<strong><${Raw} text=${each.value} /></strong>` : html`<span class="dim">none</span>`) },
+    { head: 'Set by', rank: 2, cell: (each) => (each.source === 'group' ? 'this group' : html`<span class="dim">the broker's default</span>`) },
+    { head: 'Act', act: true, cell: (each) => html`<button type="button" class="quiet" ...${needs(group, 'AlterConfigs')} onClick=${() => setAsked(each)}>Change</button>` },
+  ];
+  const items = answer.settings.filter((each) => each.source === 'group' || !group || APPLYING[group.group_type].test(each.name));
+  return html`<${Table} stack caption="Settings of the group" columns=${columns} items=${items} keyOf="name" />
+    ${group?.group_type === 'classic' && html`<p class="scan">These apply once its members use <code>group.protocol=consumer</code>. Classic members bring their own timeouts.</p>`}
+    ${asked && html`<${Change} setting=${asked} title=${asked.name} path=${path} onClose=${() => setAsked(null)} />`}`;
 }

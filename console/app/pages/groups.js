@@ -1,12 +1,13 @@
 // Lists the groups with their lag to the last stable offset and to the high watermark.
 import { useList } from '../api.js';
-import { html } from '../html.js';
+import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
-import { adjust } from '../router.js';
+import { adjust, go } from '../router.js';
 import { Empty, Failed, Filter, Shortened, Waiting } from '../ui/bits.js';
+import { Confirm } from '../ui/dialog.js';
 import { GroupLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
-import { count, countOrUnknown, left } from '../words.js';
+import { count, countOrUnknown, GROUP_TYPES, left } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
@@ -18,6 +19,7 @@ const VERDICTS = {
 /** @type {T.Column<T.Group>[]} */
 const COLUMNS = [
   { head: 'Group', wide: true, by: (group) => group.group_id, cell: (group) => html`<${GroupLink} data-row class="name" id=${group.group_id} />` },
+  { head: 'Type', by: (group) => group.group_type, cell: (group) => GROUP_TYPES[group.group_type][0] },
   { head: 'State', by: (group) => group.diagnosis, cell: (group) => html`<span class=${VERDICTS[group.diagnosis][1]}>${VERDICTS[group.diagnosis][0]}</span>` },
   { head: 'Members', number: true, rank: 2, by: (group) => group.members, cell: (group) => count(group.members) },
   { head: 'Lag', number: true, by: left, cell: (group) => countOrUnknown(left(group)), hint: 'Lag to the last stable offset: the consumers\' own work' },
@@ -28,13 +30,17 @@ const COLUMNS = [
 /** @param {{ query: T.Given }} props */
 export function Groups({ query }) {
   const { answer, items, problem, since_ms, again } = useList('/v1/groups', (/** @type {T.Group} */ group) => group.group_id, { filter: query.filter, every_ms: 2000 });
+  const [named, name] = useState(/** @type {string | null} */ (null));
   useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
   return html`<header class="head"><h1>Groups</h1>${answer && html`<p class="dim">${count(answer.total)}</p>`}<span class="push"></span>
-      <${Filter} what="groups" value=${query.filter} /></header>
+      <${Filter} what="groups" value=${query.filter} /><button type="button" onClick=${() => name('')}>Settings of a new group…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
     ${answer && (answer.total === 0 ? html`<${Empty} title="No consumer groups yet"><p>A group appears when a consumer joins it, or commits an offset.</p></${Empty}>`
       : items.length === 0 ? html`<${Empty} title="No group is called that"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
       : html`<${Table} stack caption="Consumer groups" columns=${COLUMNS} items=${items} keyOf="group_id" sorted=${{ head: 'Lag to the end', down: true }} />
         <p class="scan">“Lag” is the consumers' own work. What is more in “Lag to the end” are markers, and what open transactions hold back.</p>`)}
-    <${Shortened} page=${answer} filtered />`;
+    <${Shortened} page=${answer} filtered />
+    ${named !== null && html`<${Confirm} title="Settings of a new group" action="Show settings" danger=${false} onClose=${() => name(null)} onDo=${() => Promise.resolve(go(['groups', named, 'settings']))}>
+      <p>Some settings must be there before the first member joins, such as where a share group starts.</p>
+      <label class="field"><span>Group id</span><input required autofocus value=${named} onInput=${(/** @type {T.Typed} */ event) => name(event.target.value)} autocomplete="off" spellcheck="false" /></label></${Confirm}>`}`;
 }

@@ -5,18 +5,17 @@ import { focusOn, step, useKeys } from '../keys.js';
 import { PAGE, useFollow, useLog } from '../reading.js';
 import { adjust, Link, parse } from '../router.js';
 import { arrange } from '../rows.js';
-import { Choice, Empty, Failed, Notice, Waiting } from '../ui/bits.js';
+import { Choice, Empty, Failed, Meter, Notice, Waiting } from '../ui/bits.js';
+import { Short } from '../ui/bytes.js';
 import { Command, Owner } from '../ui/names.js';
 import { Raw } from '../ui/text.js';
 import { clock, count, counted, iso, lasting, localTime, size } from '../words.js';
+import { Export } from './export.js';
 import { Record } from './record.js';
 
 /** @import * as T from '../types.js' */
 
 const VIEWS = [['all', 'Everything', 'Committed, open and aborted records'], ['committed', 'As read_committed', 'What a consumer with isolation.level=read_committed is given']];
-
-/** The limits that can end a scan before its page is full. */
-const LIMITS = new Set(['offsets', 'bytes', 'time']);
 
 const follow = (/** @type {boolean} */ on) => adjust(on ? { follow: 'on', from: undefined } : { follow: undefined });
 const whose = (/** @type {T.Txn} */ txn) => txn.transactional_id ?? `producer ${txn.producer_id}`;
@@ -33,7 +32,7 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
   const single = partition !== '' || topic.partitions === 1;
   const newest = from === 'newest';
   const live = newest && query.follow === 'on';
-  const { answer, problem, since_ms, again, more } = useLog(topic.name, { partition, from, search, view });
+  const { answer, problem, since_ms, again, more, stop, searching } = useLog(topic.name, { partition, from, search, view }, { live });
   const { missed, broken } = useFollow(live ? topic.name : null, partition, again);
   // Without Follow the rows do not change, and the page only announces new records.
   const ends = useAsk(answer && !live ? `/v1/topics/${encodeURIComponent(topic.name)}/records` : null, { limit: 0 }, { every_ms: 2000 }).answer;
@@ -60,11 +59,12 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
     ${!lost && html`<${Failed} problem=${problem} since_ms=${since_ms} again=${again} />`}
     ${broken && !lost && html`<${Notice} kind="bad"><p role="alert"><strong>New records are not followed.</strong> The broker refuses the stream, as it does when too many pages follow. It is asked again every 2 seconds.</p></${Notice}>`}
     ${answer ? html`<${LeftOut} scan=${answer.scan} topic=${topic} />` : !problem && html`<${Waiting} />`}
+    ${answer && searching && html`<${Progress} answer=${answer} stop=${stop} />`}
     ${missed && missed.records > 0 && html`<button type="button" class="missed main" onClick=${() => scrollTo(0, 0)}>${!missed.exact && 'Up to '}${counted(missed.records, 'new record')}</button>`}
     <div class="with-drawer"><div class="log-side">
     ${shown && (shown.rows.length > 0
-      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} /><${Scan} ...${{ answer, view, search, more, again }} />`
-      : html`<${Nothing} ...${{ topic, answer, view, search, from, more }} />`)}
+      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} />${!searching && html`<${Scan} ...${{ answer, view, search, more, again }} />`}`
+      : !searching && html`<${Nothing} ...${{ topic, answer, view, search, from, more }} />`)}
     </div>
     ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onSent, onEdit }} />`}</div>`;
 }
@@ -72,6 +72,7 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
 /** @param {{ topic: T.Topic, query: T.Given, live: boolean, again: (() => void) | null }} props `again`: only if there is something new */
 function Bar({ topic, query, live, again }) {
   const { partition = '', from = 'newest', search = '', view = 'all' } = query;
+  const [exporting, setExporting] = useState(false);
   const [kind, value] = from.split(/:(.*)/s);
   const start = (/** @type {string} */ next) => adjust({ from: next === 'newest' ? undefined : next === 'oldest' ? 'oldest' : next === 'offset' ? 'offset:0' : `time:${Math.floor(now() - 60_000)}`, record: undefined, follow: undefined });
   return html`<div class="bar" role="search">
@@ -85,7 +86,8 @@ function Bar({ topic, query, live, again }) {
     ${again && html`<button type="button" class="quiet" title="The log has changed since these rows were read" onClick=${again}>Read again</button>`}<span class="push"></span>
     <${Choice} label="Show" name="view" value=${view} options=${VIEWS} onChange=${(/** @type {string} */ next) => adjust({ view: next === 'all' ? undefined : next })} />
     <label class="switch"><input type="checkbox" checked=${live} onChange=${() => follow(!live)} /><span>Follow</span></label>
-  </div>`;
+    <button type="button" onClick=${() => setExporting(true)}>Download…</button>
+  </div>${exporting && html`<${Export} topic=${topic} wanted=${{ partition, from, search, view }} onClose=${() => setExporting(false)} />`}`;
 }
 
 /**
@@ -170,22 +172,6 @@ function Line({ row, at_ms }) {
   return html`<span>Last stable offset <b>${count(stable)}</b>. <span class="strong">read_committed consumers stop here;</span> ${counted(watermark - stable, 'offset waits', 'offsets wait')}${row.holder ? html` for <${Raw} text=${whose(row.holder)} cut=${40} />, open for ${lasting(at_ms - row.holder.began_unix_ms)}` : ''}.</span>`;
 }
 
-/** Folds only ASCII case, as the broker does, so that positions do not shift. */
-const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
-
-/** @param {{ bytes: T.Bytes | null, none: string, find: string }} props */
-function Short({ bytes, none, find }) {
-  if (bytes === null) return html`<span class="tag">${none}</span>`;
-  if (bytes.size === 0) return html`<span class="tag">empty</span>`;
-  if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
-  // The match is shown even if it is far into the value.
-  const at = find ? folded(bytes.text).indexOf(folded(find)) : -1;
-  if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
-  const from = at < 40 ? 0 : at - 20;
-  const end = at + find.length;
-  return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${bytes.text.slice(from, at)} /><mark><${Raw} text=${bytes.text.slice(at, end)} /></mark><${Raw} text=${bytes.text.slice(end, end + 200)} />`;
-}
-
 /** @param {{ scan: T.Scan, topic: T.Topic }} props */
 const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, unreadable }, topic }) => html`
   ${left > 0 && html`<${Notice}><p>Only the first ${count(topic.partitions - left)} of ${count(topic.partitions)} partitions are read together. Choose one of the others to see it.</p></${Notice}>`}
@@ -195,9 +181,15 @@ const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, unreadab
 /** 171 records, 9 aborted, 20 transaction markers @param {T.Scan} scan */
 const contents = ({ records, aborted_records: aborted, markers }) => [counted(records, 'record'), aborted > 0 && `${count(aborted)} aborted`, markers > 0 && counted(markers, 'transaction marker')].filter(Boolean).join(', ');
 
+/** @param {{ answer: T.Stretch, stop: () => void }} props */
+function Progress({ answer: { scan, offsets_left: left, items, dropped }, stop }) {
+  return html`<${Notice}><${Meter} share=${scan.offsets / (scan.offsets + left || 1)} late=${false} label="Share that is searched" />
+    <p>Searching: ${count(scan.offsets)} of ${counted(scan.offsets + left, 'offset')} read, ${count(items.length + dropped)} found.</p><button type="button" onClick=${stop}>Stop</button></${Notice}>`;
+}
+
 /** Ends the sentence about the offsets that were searched. @param {T.Log} log */
 function unsearched({ next, scan, partitions }) {
-  if (next) return `. The rest has not been searched${LIMITS.has(scan.ended_by) ? `: one search ends at its limit of ${scan.ended_by}` : ''}.`;
+  if (next) return '. The rest has not been searched.';
   return scan.partitions_left_out + scan.too_large + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? ', which are all.' : '. There are no more in this direction.';
 }
 

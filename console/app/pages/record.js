@@ -7,7 +7,7 @@ import { adjust } from '../router.js';
 import { standing } from '../rows.js';
 import { Facts, Failed, Refused, Waiting } from '../ui/bits.js';
 import { Bytes } from '../ui/bytes.js';
-import { GroupLink, Owner } from '../ui/names.js';
+import { GroupLink, Owner, WholeLink } from '../ui/names.js';
 import { Copy, Raw } from '../ui/text.js';
 import { ago, count, counted, dated, iso, lasting, size } from '../words.js';
 import { Sent } from './produce.js';
@@ -35,7 +35,7 @@ export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
       <button type="button" class="quiet" disabled=${!newer} onClick=${() => newer && adjust({ record: at(newer) })}>Newer</button><button type="button" class="quiet" disabled=${!older} onClick=${() => older && adjust({ record: at(older) })}>Older</button>
       <button type="button" class="quiet" onClick=${close}>Close</button></header>
     ${problem?.status === 404 ? html`<p class="verdict">${problem.message}</p>` : html`<${Failed} ...${asked} />
-      ${item?.kind === 'record' ? html`<${Whole} key=${wanted} ...${{ topic, item, onSent, onEdit }} />` : item ? html`<${Marker} item=${item} />` : !problem && html`<${Waiting} />`}`}</aside>`;
+      ${item?.kind === 'record' ? html`<${Contents} key=${wanted} ...${{ topic, item, onSent, onEdit }} />` : item ? html`<${Marker} item=${item} />` : !problem && html`<${Waiting} />`}`}</aside>`;
 }
 
 /** @param {{ item: T.Located & T.Marker }} props */
@@ -76,13 +76,13 @@ function Actions({ topic, item, onSent, onEdit }) {
     if (await attempt(async () => setSent(await change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/records`, { key, value, headers, partition, transaction: null })))) onSent();
   };
   const cut = item.headers_cut || [key, value, ...headers.map((each) => each.value)].some((bytes) => bytes?.cut);
-  const able = cut ? { disabled: true, title: 'It is too large to be sent from here' } : needs(topic, 'Write');
+  const able = needs(topic, 'Write', cut && 'It is too large to be sent from here');
   return html`<footer><button type="button" ...${able} onClick=${send}>Send again</button><button type="button" ...${able} onClick=${() => onEdit(item)}>Edit a copy</button><span class="push"></span><${Copy} text=${location.href} label="Copy link" /></footer>
     <${Refused} problem=${problem} />${sent && !problem && html`<${Sent} key=${sent} sent=${sent} again=${onSent} />`}`;
 }
 
 /** @param {{ topic: T.Topic, item: T.Located & T.Entry } & Copying} props */
-function Whole({ topic, item, onSent, onEdit }) {
+function Contents({ topic, item, onSent, onEdit }) {
   const txn = item.transaction;
   const raw = (/** @type {string} */ part) => `v1/topics/${encodeURIComponent(topic.name)}/partitions/${item.partition}/records/${item.offset}/${part}`;
   return html`<${Verdict} ...${{ topic, item }} />
@@ -96,6 +96,7 @@ function Whole({ topic, item, onSent, onEdit }) {
       ['Size', size(item.size_bytes), item.compression === 'none' ? 'not compressed' : `in a batch compressed with ${item.compression}`],
       item.producer && ['Producer', html`<span class="figure">${item.producer.producer_id}</span>`, `epoch ${item.producer.producer_epoch}, sequence ${count(item.producer.sequence)}`],
       txn && ['Transaction', html`<${Owner} of=${txn} />`, `${txn.state}, ${txn.records_exact ? '' : 'at least '}${counted(txn.records, 'record')} in this partition from ${count(txn.first_offset)}`],
+      txn && ['All of it', html`<${WholeLink} topic=${topic.name} partition=${item.partition} offset=${item.offset}>Everything that this transaction wrote</${WholeLink}>`],
     ]} /></section>
     <${Actions} ...${{ topic, item, onSent, onEdit }} />`;
 }

@@ -10,7 +10,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
-import { count, counted, countOrUnknown, kept, left, period, recordsOf, size } from '../words.js';
+import { count, counted, countOrUnknown, GROUP_TYPES, isLong, keeping, left, recordsOf, size } from '../words.js';
 import { Missing } from './missing.js';
 import { Messages } from './messages.js';
 import { Produce } from './produce.js';
@@ -20,8 +20,6 @@ import { Settings } from './settings.js';
 
 /** How many blocked partitions are described individually. */
 const MOST_HELD = 3;
-/** Busy producers block readers briefly all the time. Reporting each case would make the page jump. */
-const HELD_NOTICE_MS = 1000;
 const TABS = [['', 'Messages'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
 
 /** @param {{ name: string, tab?: string, query: T.Given }} props */
@@ -30,12 +28,12 @@ export function Topic({ name, tab = '', query }) {
   const { answer: topic, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
   const [dock, setDock] = useState(/** @type {{ copy: T.Entry | null } | null} */ (null));
   const [round, setRound] = useState(0);
-  useKeys({ m: () => { if (may(topic, 'Write')) setDock({ copy: null }); } });
+  useKeys({ m: () => { if (!needs(topic, 'Write').disabled) setDock({ copy: null }); } });
   if (problem?.status === 404) return html`<${Missing} what="topic" name=${name} />`;
   if (!TABS.some(([key]) => key === tab)) return html`<${Missing} />`;
   const sent = () => setRound((old) => old + 1);
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics']}>Topics</${Link}></nav><h1 class="long" title=${name}><${Raw} text=${name} /></h1>
-      ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}${topic.size_bytes !== null && `, ${size(topic.size_bytes)}`}${may(topic, 'DescribeConfigs') && `, kept ${kept(topic) < 0 ? 'forever' : `for ${period(kept(topic))}`}`}</p>`}
+      ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}${topic.size_bytes !== null && `, ${size(topic.size_bytes)}`}${may(topic, 'DescribeConfigs') && `, ${keeping(topic)}`}</p>`}
       <span class="push"></span><button type="button" class="main" disabled=${problem?.status === 403} ...${needs(topic, 'Write')} onClick=${() => setDock({ copy: null })}>Send a record</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />
     ${topic?.held && html`<${Held} name=${name} />`}
@@ -53,7 +51,7 @@ export function Topic({ name, tab = '', query }) {
 function Held({ name }) {
   const { answer } = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
   useTick(1000);
-  const held = answer?.items.filter((each) => each.topic === name && each.held_ms >= HELD_NOTICE_MS) ?? [];
+  const held = answer?.items.filter((each) => each.topic === name && isLong(each.held_ms)) ?? [];
   // The link leads to the line of the last stable offset, which may be further back than the newest page.
   const line = (/** @type {T.Blocked} */ each) => ({ partition: each.partition, at: 'stable', from: each.held_records > PAGE / 2 ? `offset:${Math.max(0, each.last_stable_offset - 10)}` : undefined });
   return html`${held.slice(0, MOST_HELD).map((each) => html`<div class="notice open" key=${each.partition}><p>
@@ -73,7 +71,7 @@ function Partitions({ topic }) {
     { head: 'First offset', number: true, rank: 2, cell: (each) => count(each.log_start) },
     { head: 'Last stable offset', number: true, cell: (each) => count(each.last_stable_offset), hint: 'As far as a read_committed consumer gets' },
     { head: 'High watermark', number: true, cell: (each) => count(each.high_watermark), hint: 'The end of the log' },
-    { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class="open-text">${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
+    { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class=${isLong(topic.held?.held_ms) ? 'open-text' : 'dim'}>${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
   ];
   return html`<${Table} stack caption="Partitions of ${topic.name}" columns=${columns} items=${answer.partitions} keyOf="partition" />
     <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added and never removed. A key's partition depends on their number: records of one key sent before and after are in different partitions, and no longer in order.</p></div><button type="button" ...${needs(topic, 'Alter')} onClick=${() => { setMore(String(topic.partitions + 1)); add(true); }}>Add partitions…</button></div></section>
@@ -90,6 +88,7 @@ function Readers({ topic }) {
   /** @type {T.Column<T.Group>[]} */
   const columns = [
     { head: 'Group', wide: true, cell: (group) => html`<${GroupLink} data-row id=${group.group_id} />` },
+    { head: 'Type', rank: 2, cell: (group) => GROUP_TYPES[group.group_type][0] },
     { head: 'Members', number: true, cell: (group) => count(group.members) }, { head: 'Lag', number: true, cell: (group) => countOrUnknown(left(group)) }, { head: 'Lag to the end', number: true, cell: (group) => countOrUnknown(group.lag_high_watermark) },
   ];
   return html`<${Table} caption="Groups that read ${topic.name}" columns=${columns} items=${groups} keyOf="group_id" /><${Shortened} page=${answer} />`;

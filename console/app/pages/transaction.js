@@ -1,13 +1,14 @@
 // One transactional id: the timeline of its current transaction, and the earlier ones.
 import { change, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
+import { unless } from '../rights.js';
 import { Link } from '../router.js';
 import { Age, Facts, Failed, Notice, State, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
-import { GroupLink } from '../ui/names.js';
+import { GroupLink, WholeLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, clock, count, counted, countOrUnknown, iso, lasting, place } from '../words.js';
+import { ago, clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
 import { Missing } from './missing.js';
 import { Fencings } from './transactions.js';
 
@@ -50,7 +51,7 @@ function Phases({ phases }) {
 
 /** @type {T.Column<T.Earlier>[]} */
 const HISTORY = [
-  { head: 'Began', cell: (each) => html`<span class="figure" title=${iso(each.began_unix_ms)}>${clock(each.began_unix_ms, now())}</span>` },
+  { head: 'Began', cell: (each) => html`<span class="figure" title=${iso(each.began_unix_ms)}>${each.record ? html`<${WholeLink} ...${each.record}>${clock(each.began_unix_ms, now())}</${WholeLink}>` : clock(each.began_unix_ms, now())}</span>` },
   { head: 'Ended', wide: true, cell: (each) => html`<span class=${each.outcome === 'abort' ? 'bad-text' : ''}>${each.outcome === 'commit' ? 'committed' : `aborted by ${CAUSES[each.cause]}`}</span>` },
   { head: 'Records', number: true, rank: 2, cell: (each) => countOrUnknown(each.records) }, { head: 'Partitions', number: true, rank: 2, cell: (each) => count(each.partitions) },
   { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} />` },
@@ -65,13 +66,15 @@ export function Transaction({ id }) {
   if (problem?.status === 404) return html`<${Missing} what="transaction" name=${id} />`;
   const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`, action === 'commit' ? { producer_epoch: txn?.producer_epoch } : {});
   const open = txn?.state === 'Ongoing';
-  const allowed = (/** @type {string} */ action) => (txn && !txn.actions.includes(action) ? { disabled: true, title: 'You lack the right to do this' } : {});
+  const allowed = (/** @type {string} */ action) => unless(txn && !txn.actions.includes(action) && 'You lack the right to do this');
+  const holds = txn?.holds.filter((each) => isLong(each.held_ms)) ?? [];
+  const wrote = txn?.moments.find((each) => each.kind === 'records');
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']}>Transactions</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>${txn && html`<${State} state=${txn.state} />`}<span class="push"></span>
-      ${open && txn.actions.includes('commit') && html`<button type="button" onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
+      ${open && txn.actions.includes('commit') && html`<button type="button" ...${allowed('commit')} onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
       <button type="button" disabled=${!txn} ...${allowed('fence')} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} ...${allowed('abort')} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
-    ${txn && html`${txn.holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${txn.holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
-      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : `${txn.state.startsWith('Complete') ? 'It is complete: readers see the outcome. ' : ''}Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.`}</p>`}</section>
+    ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that it wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : `${txn.state.startsWith('Complete') ? 'It is complete: readers see the outcome. ' : ''}Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
           txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],

@@ -2,14 +2,14 @@
 import { change, now, useAsk, useList, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
-import { may, needs } from '../rights.js';
+import { may, needs, unless } from '../rights.js';
 import { adjust, Link } from '../router.js';
 import { Age, Choice, Empty, Failed, Filter, Shortened, State, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
 import { Command } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, FENCINGS, iso, lasting, place } from '../words.js';
+import { ago, count, counted, FENCINGS, isLong, iso, lasting, place } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
@@ -32,7 +32,7 @@ const BLOCKED = [
 function Blocked({ items }) {
   const [asked, setAsked] = useState(/** @type {(T.Place & { producer_id: number }) | null} */ (null));
   const broker = useAsk('/v1/broker').answer;
-  const able = may(broker, 'ClusterAction') ? {} : needs(broker, 'Alter');
+  const able = may(broker, 'ClusterAction') ? unless() : needs(broker, 'Alter');
   const end = (/** @type {T.Place & { producer_id: number }} */ { topic, partition, producer_id }) => change('POST', `/v1/partitions/${encodeURIComponent(topic)}/${partition}/end`, { producer_id });
   /** @type {T.Column<T.Blocked>[]} */
   const columns = [...BLOCKED, { head: 'Act', act: true, cell: ({ topic, partition, holder }) => holder && !holder.hidden && !holder.transactional_id && html`<button type="button" class="quiet" ...${able} onClick=${() => setAsked({ topic, partition, producer_id: holder.producer_id })}>End it…</button>` }];
@@ -82,10 +82,12 @@ export function Transactions({ query }) {
   if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total) {
     return html`<header class="head"><h1>Transactions</h1></header><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch some that commit, abort, hang and are fenced:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
   }
-  const worst = blocked.answer?.items;
-  return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(blocked.answer?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
+  const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
+  // The list begins with the longest, so what it leaves out counts only if all that it has do.
+  const page = worst && { items: worst, total: worst.length === blocked.answer?.items.length ? blocked.answer.total : worst.length };
+  return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
     <${Failed} ...${ids} />
-    ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${blocked.answer} />`}
+    ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${page} />`}
     <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Which" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />
         <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
     ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No id is called that.' : 'None is open.'}</p>` : !ids.problem && html`<${Waiting} />`}

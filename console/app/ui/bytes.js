@@ -1,4 +1,4 @@
-// Bytes as JSON, text or hex.
+// Bytes as JSON, text or hex. Those that a schema registry describes are shown decoded.
 import { html, useMemo, useState } from '../html.js';
 import { size } from '../words.js';
 import { Choice } from './bits.js';
@@ -41,22 +41,47 @@ function hex(bytes) {
   return rows.join('\n');
 }
 
+/** Folds only ASCII case, as the broker does, so that positions do not shift. */
+const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
+
+/** Bytes on one line of a list. @param {{ bytes: T.Bytes | null, none: string, find?: string }} props @returns {T.Content} */
+export function Short({ bytes, none, find = '' }) {
+  if (bytes === null) return html`<span class="tag">${none}</span>`;
+  if (bytes.size === 0) return html`<span class="tag">empty</span>`;
+  if (bytes.schema?.decoded) return html`<${Short} bytes=${bytes.schema.decoded} find=${find} />`;
+  if (bytes.schema) return html`<span class="tag" title=${bytes.schema.error ?? undefined}>schema ${bytes.schema.id}, ${size(bytes.size)}${bytes.schema.error && ', not decoded'}</span>`;
+  if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
+  // The match is shown even if it is far into the value.
+  const at = find ? folded(bytes.text).indexOf(folded(find)) : -1;
+  if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
+  const from = at < 40 ? 0 : at - 20;
+  const end = at + find.length;
+  return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${bytes.text.slice(from, at)} /><mark><${Raw} text=${bytes.text.slice(at, end)} /></mark><${Raw} text=${bytes.text.slice(end, end + 200)} />`;
+}
+
+/** @param {{ schema: T.Schema }} props */
+const Described = ({ schema: { id, format, error } }) => html`<p class="dim wrap">${format ? `${format}, schema ${id}.` : error ? `Schema ${id}, not decoded: ${error}.`
+  : html`It seems to have the schema id ${id}. With <code>console.schema_registry</code> set, it is decoded.`}</p>`;
+
 /** @param {{ value: T.Bytes | null, what: string, download?: string | null }} props */
 export function Bytes({ value, what, download }) {
-  const tokens = useMemo(() => { try { return value?.text && value.text.length <= MOST_CHARACTERS && /^\s*[[{]/.test(value.text) ? indent(value.text) : null; } catch { return null; } }, [value?.text]);
-  const best = tokens ? 'json' : value?.text === undefined ? 'hex' : 'text';
+  const readable = value?.schema?.decoded ?? value;
+  const text = readable?.text;
+  const tokens = useMemo(() => { try { return text && text.length <= MOST_CHARACTERS && /^\s*[[{]/.test(text) ? indent(text) : null; } catch { return null; } }, [text]);
+  const best = tokens ? 'json' : text === undefined || readable?.schema ? 'hex' : 'text';
   const [wanted, want] = useState(/** @type {string | null} */ (null));
   const shown = wanted ?? best;
-  const content = useMemo(() => value && (shown === 'json' ? tokens?.map(([kind, text]) => (kind ? html`<span class=${`json-${kind}`}><${Raw} text=${text} cut=${MOST_CHARACTERS} lines /></span>` : text))
-    : shown === 'text' ? html`<${Raw} text=${value.text} cut=${MOST_CHARACTERS} lines />` : hex(bytesOf(value))), [shown, value?.text, value?.base64]);
+  const content = useMemo(() => value && (shown === 'json' ? tokens?.map(([kind, token]) => (kind ? html`<span class=${`json-${kind}`}><${Raw} text=${token} cut=${MOST_CHARACTERS} lines /></span>` : token))
+    : shown === 'text' ? html`<${Raw} text=${text} cut=${MOST_CHARACTERS} lines />` : hex(bytesOf(value))), [shown, text, value?.base64]);
   if (value === null) return html`<section class="bytes"><header><h3>${what}</h3></header><p class="dim">${what === 'Value' ? 'Null: a tombstone. In a compacted topic it deletes its key.' : 'Null: this record has no key.'}</p></section>`;
   if (value.size === 0) return html`<section class="bytes"><header><h3>${what}</h3></header><p class="dim">Empty: 0 bytes, which is not null.</p></section>`;
-  const part = value.cut || (shown === 'hex' ? value.size > MOST_HEX_BYTES : (value.text ?? '').length > MOST_CHARACTERS);
-  const options = [tokens ? ['json', 'JSON'] : [], value.text === undefined ? [] : ['text', 'Text'], ['hex', 'Hex']].filter((each) => each.length);
+  const part = shown === 'hex' ? value.cut || value.size > MOST_HEX_BYTES : readable?.cut || (text ?? '').length > MOST_CHARACTERS;
+  const options = [tokens ? ['json', 'JSON'] : [], text === undefined ? [] : ['text', 'Text'], ['hex', 'Hex']].filter((each) => each.length);
   return html`<section class="bytes"><header><h3>${what}</h3><span class="dim">${size(value.size)}</span>
       ${options.length > 1 && html`<${Choice} label="Show ${what} as" name=${`as-${what}`} value=${shown} options=${options} onChange=${want} />`}
-      <span class="push"></span>${value.text !== undefined && !value.cut && html`<${Copy} text=${value.text} title="Copy ${what}" />`}
+      <span class="push"></span>${text !== undefined && !readable?.cut && html`<${Copy} text=${text} title="Copy ${what}" />`}
       ${download && html`<a class="quiet" href=${download} download>Download</a>`}</header>
     <pre tabindex="0" role="group" aria-label=${what}>${content}</pre>
+    ${value.schema && html`<${Described} schema=${value.schema} />`}
     ${part && html`<p class="dim">This is the beginning of ${size(value.size)}. Download has all of it.</p>`}</section>`;
 }

@@ -2,13 +2,19 @@
 import { now, useAsk } from '../api.js';
 import { html } from '../html.js';
 import { Link } from '../router.js';
-import { lasting } from '../words.js';
+import { lasting, span } from '../words.js';
 import { Raw } from './text.js';
 
 /** @import * as T from '../types.js' */
 
 /** @param {{ id: string }} props */
 export const GroupLink = ({ id, ...rest }) => html`<${Link} to=${['groups', id]} ...${rest}><${Raw} text=${id} cut=${120} /></${Link}>`;
+
+/** Leads to the whole transaction that wrote a record. @param {T.Place & { offset: number, children: T.Content }} props */
+export const WholeLink = ({ topic, partition, offset, children }) => html`<${Link} to=${['transactions']} query=${{ of: topic, record: `${partition}.${offset}` }}>${children}</${Link}>`;
+
+/** Leads to the first of some records. @param {{ run: T.Run }} props */
+export const RunLink = ({ run }) => html`<${Link} to=${['topics', run.topic]} query=${{ partition: run.partition, from: `offset:${run.first_offset}`, record: `${run.partition}.${run.first_offset}` }}>${span(run)}</${Link}>`;
 
 /** Names the producer of a transaction. If its id has expired or may not be seen, only the producer's number is left. @param {{ of: T.Owner }} props */
 export const Owner = ({ of: { transactional_id: id, producer_id } }) => (id === null

@@ -1,6 +1,6 @@
 //! Fetches records and writes them to standard output. A position advances only behind records that are written.
 
-use std::io::{self, Write};
+use std::io;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
@@ -8,24 +8,13 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{sleep, timeout};
 
 use super::group::{Group, HEARTBEAT_INTERVAL};
+use super::output::{Grouping, Output, Piece, Stop};
+use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
 use super::{Bounds, Consume, Offsets};
-use crate::cli::json_record;
 use crate::cli::streaming::{Interrupt, retrying};
-use crate::client::{ClientError, Cluster, PartitionName, PartitionRead};
-use crate::engine::batch::contents::StoredRecord;
+use crate::client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
-
-/// Text is written when there is this much, and at the end of each fetch.
-const WRITE_BYTES: usize = 64 << 10;
-
-#[derive(Debug, thiserror::Error)]
-enum Stop {
-    #[error("{0}")]
-    Client(#[from] ClientError),
-    #[error("cannot write to standard output: {0}")]
-    Output(#[from] io::Error),
-}
 
 pub(super) struct Printer<'a> {
     args: &'a Consume,
@@ -36,13 +25,25 @@ pub(super) struct Printer<'a> {
     positions: Offsets,
     /// How many more records may be printed.
     remaining: u64,
+    /// It is away while it prints.
+    output: Option<Output>,
+    transactions: Transactions,
 }
 
 impl<'a> Printer<'a> {
-    pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds) -> Self {
+    pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds, output: Output) -> Self {
         let group = args.group.as_deref().map(|name| Group::new(name, args.broker.timeout));
         let (positions, remaining) = (bounds.starts.clone(), args.max_records.unwrap_or(u64::MAX));
-        Self { args, cluster, bounds, group, positions, remaining }
+        Self {
+            args,
+            cluster,
+            bounds,
+            group,
+            positions,
+            remaining,
+            output: Some(output),
+            transactions: Transactions::new(MAX_KEPT_BYTES),
+        }
     }
 
     pub(super) async fn run(mut self) -> Result<(), String> {
@@ -80,15 +81,15 @@ impl<'a> Printer<'a> {
             let mut unread = self.positions.clone();
             unread.retain(|part, position| *position < self.end_of(part));
             if unread.is_empty() && !self.args.follow {
-                break;
+                let open = self.transactions.still_open();
+                return self.print_transactions(open).await;
             }
             if unread.is_empty() {
                 // The group has more members than the topic has partitions.
                 sleep(FETCH_WAIT).await;
             }
-            let fetch = async || self.cluster.read(&unread, self.args.isolation, FETCH_WAIT).await;
-            for read in retrying(self.args.broker.timeout, fetch).await? {
-                self.print(&read).await?;
+            for read in self.fetch(&unread).await? {
+                self.print(read).await?;
             }
         }
         Ok(())
@@ -98,61 +99,64 @@ impl<'a> Printer<'a> {
         if self.args.follow { i64::MAX } else { self.bounds.ends.get(part).copied().unwrap_or(0) }
     }
 
-    async fn print(&mut self, read: &PartitionRead) -> Result<(), Stop> {
-        let (mut text, mut next) = (Vec::new(), read.next.min(self.end_of(&read.part)));
-        'batches: for batch in read.batches() {
-            let batch = batch?;
-            for record in read.records(&batch) {
-                let record = record?;
-                if record.offset >= next || self.remaining == 0 {
-                    next = next.min(record.offset);
-                    break 'batches;
-                }
-                self.format(&read.part, &record, &mut text)?;
-                self.remaining -= 1;
-                if text.len() >= WRITE_BYTES {
-                    self.write(std::mem::take(&mut text), &read.part, record.offset + 1).await?;
-                }
-            }
-        }
-        if next > read.from { self.write(text, &read.part, next).await } else { Ok(()) }
+    async fn fetch(&mut self, from: &Offsets) -> Result<Vec<PartitionRead>, ClientError> {
+        let fetch = async || self.cluster.read(from, self.args.fetched_isolation(), FETCH_WAIT).await;
+        retrying(self.args.broker.timeout, fetch).await
     }
 
-    /// A null key or value is printed like an empty one. Only JSON tells them apart.
-    fn format(&self, part: &PartitionName, record: &StoredRecord<'_>, text: &mut Vec<u8>) -> io::Result<()> {
-        if self.args.json {
-            json_record::write(part, record, text)?;
-        } else {
-            if let Some(separator) = &self.args.key_separator {
-                text.extend_from_slice(record.key.unwrap_or_default());
-                text.extend_from_slice(separator.as_bytes());
-            }
-            text.extend_from_slice(record.value.unwrap_or_default());
+    async fn print(&mut self, read: PartitionRead) -> Result<(), Stop> {
+        let offsets = read.from..read.next.min(self.end_of(&read.part));
+        if self.args.by_transaction {
+            self.positions.insert(read.part.clone(), offsets.end);
+            let ready = self.transactions.add(read, offsets.end);
+            return self.print_transactions(ready).await;
+        } else if offsets.is_empty() {
+            return Ok(());
         }
-        text.push(b'\n');
+        self.write(Piece { part: read.part, batches: read.batches, offsets, grouping: Grouping::None }).await
+    }
+
+    async fn print_transactions(&mut self, ready: Vec<Ready>) -> Result<(), Stop> {
+        for ready in ready {
+            match ready {
+                _ if self.remaining == 0 => break,
+                _ if self.args.isolation == Isolation::ReadCommitted && !ready.is_committed() => {}
+                Ready::Kept(piece) => self.write(piece).await?,
+                Ready::Dropped(part, transaction, mut left) => {
+                    while !left.is_empty() {
+                        let Some(read) = self.fetch(&Offsets::from([(part.clone(), left.start)])).await?.pop() else {
+                            continue;
+                        };
+                        left.start = read.next;
+                        self.write(Piece::of_transaction(read, transaction, left.end)).await?;
+                    }
+                }
+            }
+        }
         Ok(())
     }
 
-    /// Writes the text of the records below `next`. Heartbeats go on meanwhile, or a slow reader would cost the consumer
-    /// its membership, and it would print the same records again and again.
-    async fn write(&mut self, text: Vec<u8>, part: &PartitionName, next: i64) -> Result<(), Stop> {
-        let mut writing = tokio::task::spawn_blocking(move || {
-            let mut out = io::stdout().lock();
-            out.write_all(&text).and_then(|()| out.flush())
-        });
-        let mut heartbeat = Ok(());
-        let written = loop {
+    /// Heartbeats go on while it writes, or a slow reader would cost the consumer its membership, and it would print the
+    /// same records again and again. A transaction is printed whole, even beyond `--max-records`.
+    async fn write(&mut self, piece: Piece) -> Result<(), Stop> {
+        let (part, grouping) = (piece.part.clone(), piece.grouping);
+        let max_records = if matches!(grouping, Grouping::In(_)) { u64::MAX } else { self.remaining };
+        let output = self.output.take().ok_or_else(|| io::Error::other("an earlier write has failed"))?;
+        let (mut writing, mut heartbeat) = (output.print(piece, max_records), Ok(()));
+        let (output, printed, written) = loop {
             if let (Some(group), Ok(())) = (&mut self.group, &heartbeat) {
                 heartbeat = group.heartbeat_if_due(&mut self.cluster).await;
             }
             if let Ok(written) = timeout(HEARTBEAT_INTERVAL, &mut writing).await {
-                break written;
+                break written.map_err(io::Error::other)?;
             }
         };
-        written.map_err(io::Error::other)??;
-        self.positions.insert(part.clone(), next);
-        self.group.iter_mut().for_each(|group| group.advance(part, next));
-        Ok(heartbeat?)
+        (self.output, self.remaining) = (Some(output), self.remaining.saturating_sub(printed.records));
+        if grouping == Grouping::None {
+            self.group.iter_mut().for_each(|group| group.advance(&part, printed.next));
+            self.positions.insert(part, printed.next);
+        }
+        written.and(heartbeat.map_err(Stop::from))
     }
 }
 

@@ -55,6 +55,7 @@ impl State {
         for name in configured.into_iter().flatten() {
             groups.entry(name.clone()).or_insert(GroupOverview {
                 name,
+                kind: String::new(),
                 state: String::new(),
                 protocol_type: String::new(),
             });
@@ -89,12 +90,15 @@ impl State {
     async fn read_group(
         &mut self,
         source: &mut Cluster,
-        GroupOverview { name, state, protocol_type }: GroupOverview,
+        GroupOverview { name, state, protocol_type, .. }: GroupOverview,
         (selection, config): (&Selection, &Config),
     ) -> Result<(), Failure> {
         let start = |(part, offset)| (part, ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() });
         let positions = match protocol_type.as_str() {
-            SHARE => source.start_offsets(&name).await.map(|starts| starts.into_iter().map(start).collect()),
+            SHARE => source
+                .start_offsets(&name)
+                .await
+                .map(|starts| starts.into_iter().map(|(part, it)| start((part, it.offset))).collect()),
             _ => source.positions(&name).await,
         };
         let mut positions = positions.map_err(Failure::needing(format!("Describe on the group {name}")))?;
@@ -194,7 +198,7 @@ impl Group {
         for (name, position) in &self.positions {
             let Some(part) = catalog.part_id(&name.topic, name.index) else { continue };
             let (key, value) = if self.protocol_type == SHARE {
-                let window = WindowRow { runs: Vec::new(), end: position.offset, at_wall_ms };
+                let window = WindowRow { end: position.offset, at_wall_ms, ..WindowRow::default() };
                 (RowKey::Window(id.clone(), part), RowValue::Window(window))
             } else {
                 let offset = StoredOffset { order: 0, position: position.clone(), at_wall_ms, expires_wall_ms: None };

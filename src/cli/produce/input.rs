@@ -7,8 +7,9 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use memchr::{memchr, memmem};
 
-use crate::cli::{json_record, values};
+use crate::cli::values;
 use crate::client::Record;
+use crate::payload::json_line;
 
 /// The longest line. JSON needs up to six bytes for one, and brokers accept records of 1 MiB by default.
 const MAX_LINE_BYTES: usize = 16 << 20;
@@ -44,7 +45,7 @@ impl LineFormat {
         let mut record = match &self.key_separator {
             _ if line.len() > MAX_LINE_BYTES => return Err(format!("it is longer than {} MiB", MAX_LINE_BYTES >> 20)),
             None if self.json && line.trim_ascii().is_empty() => return Ok(None),
-            None if self.json => json_record::read(line)?,
+            None if self.json => json_line::read(line)?,
             None => record(self.key.as_deref().map(str::as_bytes), line),
             Some(separator) => {
                 let at = memmem::find(line, separator.as_bytes());

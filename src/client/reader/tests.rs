@@ -2,8 +2,8 @@ use kafka_protocol::messages::ProducerId;
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 
 use super::*;
-use crate::client::records::Batch;
 use crate::engine::Producer;
+use crate::engine::batch::build::Batch;
 use crate::engine::batch::marker::Marker;
 use crate::engine::batch::patch;
 
@@ -46,8 +46,15 @@ fn visible(pieces: &[Piece], aborted: &[(i64, i64)], isolation: Isolation, from:
     let partition = PartitionData::default()
         .with_records(Some(log(pieces)))
         .with_aborted_transactions(Some(aborted.iter().map(transaction).collect()));
-    let mut read =
-        PartitionRead { part: PartitionName::new("t", 0), from, next: from, end: 0, visible: 0, batches: Vec::new() };
+    let mut read = PartitionRead {
+        part: PartitionName::new("t", 0),
+        from,
+        next: from,
+        end: 0,
+        visible: 0,
+        batches: Vec::new(),
+        hidden: Vec::new(),
+    };
     collect_visible(&partition, isolation, &mut read).unwrap();
     (read.next, read.visible, read.values().unwrap().into_iter().map(|(_, value)| value).collect())
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::engine::batch::build::Batch;
 use crate::engine::batch::check::{self, Keys, Rules, TimestampType};
 use crate::engine::batch::contents::Contents;
 use crate::engine::batch::samples::{self, Entry};

@@ -147,10 +147,7 @@ fn what_a_release_has_ignored_changes_nothing_if_it_cannot_be_used() {
         (pem, "KAFKA_SSL_TRUSTSTORE_CERTIFICATES=-----BEGIN"),
         (pem, "KAFKA_SSL_KEYSTORE_KEY=HUNTER"),
         (admin, "KAFKA_SSL_CIPHER_SUITES=TLS_RSA_WITH_AES_128_CBC_SHA KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.1"),
-        (
-            "KAFKA_LISTENERS=PLAINTEXT://:1",
-            "KAFKA_MAX_CONNECTIONS_PER_IP=0 KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES=app",
-        ),
+        ("KAFKA_LISTENERS=PLAINTEXT://:1", "KAFKA_MAX_CONNECTIONS_PER_IP=0 KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES=app"),
     ] {
         let with =
             |more: &str| env(&working.split_whitespace().chain(more.split_whitespace()).collect::<Vec<_>>()).unwrap();

@@ -4,6 +4,7 @@
 //! checksum does not cover.
 
 mod assigned;
+pub mod build;
 pub mod check;
 pub mod contents;
 mod decompress;

@@ -226,7 +226,7 @@ fn copy(
     Ok(())
 }
 
-fn push_zigzag(bytes: &mut Vec<u8>, value: i64) {
+pub(super) fn push_zigzag(bytes: &mut Vec<u8>, value: i64) {
     let mut rest = (value.wrapping_shl(1) ^ (value >> 63)).cast_unsigned();
     loop {
         let [low, ..] = rest.to_le_bytes();

@@ -123,6 +123,18 @@ pub(super) static BROKER_KEYS: &[BrokerKey] = &[
     key("connections.max.idle.ms", ConfigType::Long, Some("600000"), "When a connection without traffic is closed."),
     key("default.replication.factor", ConfigType::Int, Some("1"), "The default replication factor."),
     key("delete.topic.enable", ConfigType::Boolean, Some("true"), "Whether a client may delete topics."),
+    key(
+        "errors.deadletterqueue.auto.create.topics.enable",
+        ConfigType::Boolean,
+        Some("false"),
+        "Whether a missing dead-letter topic is created.",
+    ),
+    key(
+        "errors.deadletterqueue.topic.name.prefix",
+        ConfigType::String,
+        Some("dlq."),
+        "How the name of a dead-letter topic must begin.",
+    ),
     key("fetch.max.bytes", ConfigType::Int, Some("57671680"), "The most bytes of records in a Fetch response."),
     key("group.consumer.assignors", ConfigType::List, Some("uniform,range"), "The assignors of KIP-848."),
     key("group.consumer.heartbeat.interval.ms", ConfigType::Int, Some("5000"), "The heartbeat interval of KIP-848."),

@@ -25,8 +25,9 @@ pub enum ResourceKind {
 }
 
 impl ResourceKind {
-    /// The protocol code of `Topic`.
+    /// The protocol codes of `Topic` and `Group`.
     pub const TOPIC: i8 = 2;
+    pub const GROUP: i8 = 32;
 
     /// Returns `None` for an unknown code, which makes the whole request invalid.
     pub fn from_code(code: i8) -> Option<Self> {
@@ -35,7 +36,7 @@ impl ResourceKind {
             4 => Some(Self::Broker),
             8 => Some(Self::BrokerLogger),
             16 => Some(Self::ClientMetrics),
-            32 => Some(Self::Group),
+            Self::GROUP => Some(Self::Group),
             _ => None,
         }
     }

@@ -31,6 +31,8 @@ pub struct GroupTopics {
 pub enum AssignmentMode {
     /// The members, present or past, use the consumer protocol to share all partitions of their topics.
     ByGroup,
+    /// Every member of a share group has all partitions of its topics. One counts once it has a start offset.
+    Shared,
     /// Each consumer assigns partitions to itself. The group only stores offsets.
     #[default]
     ByMember,
@@ -42,8 +44,11 @@ impl GroupTopics {
             Subscription::Topics(topics) => topics,
             Subscription::Unknown => SortedSet::new(),
         };
-        let reads_all = group.protocol_type() == CONSUMER || group.share().is_some();
-        let assigned = if reads_all { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };
+        let assigned = match group.share() {
+            Some(_) => AssignmentMode::Shared,
+            None if group.protocol_type() == CONSUMER => AssignmentMode::ByGroup,
+            None => AssignmentMode::ByMember,
+        };
         Self { topics, has_members: !group.is_empty(), assigned }
     }
 }

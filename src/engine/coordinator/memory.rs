@@ -17,8 +17,8 @@ const GROUP_BYTES: usize = 1 << 10;
 const OFFSET_BYTES: usize = 320;
 /// Kafka Streams, for example, writes this little, and its length varies.
 const SHORT_METADATA_BYTES: usize = 32;
-/// A share group's window with the runs that `share_ranges` does not count.
-const WINDOW_BYTES: usize = 1 << 10;
+/// A share group's window with the runs that `share_ranges` does not count, and what it remembers of dead letters.
+const WINDOW_BYTES: usize = 3 << 9;
 const ID_BYTES: usize = 768;
 /// A partition or a group in an open transaction, with its grant and its marker.
 const ADDED_BYTES: usize = 256;

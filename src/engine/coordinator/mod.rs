@@ -7,6 +7,7 @@ pub mod access;
 pub mod admin_markers;
 pub mod clients;
 mod consumer_groups;
+pub mod dead_letters;
 pub mod describe;
 mod expiry;
 mod group_configs;
@@ -62,7 +63,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Group membership | [`groups`], `consumer_groups` |
-/// | Share groups | [`share_groups`], [`share_fetches`], `share_ranges`, `share_wakeups` |
+/// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
@@ -97,6 +98,8 @@ pub struct CoordinatorState {
     windows: Layered<OffsetKey, Window>,
     /// The sum of [`Window::fragments`] for each group, and under `None` for all.
     fragments: Layered<Option<GroupId>, usize>,
+    /// The keys of the committed `windows` that owe dead letters.
+    owing: SortedSet<OffsetKey>,
     wakeups: Wakeups,
     sweep: expiry::Sweep,
     share_sessions: Layered<SessionKey, ShareSession>,
@@ -254,6 +257,11 @@ impl CoordinatorState {
             self.usage.change(StateKind::Offsets, old, new);
             self.note_for_wakeups(&key.0, Some(key.1));
             added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
+            if self.windows.get(&key).is_some_and(Window::owes_letters) {
+                self.owing.insert(key.clone());
+            } else {
+                self.owing.remove(&key);
+            }
             let at = self.windows.get(&key).and_then(Window::deadline);
             self.timers.groups.set(Timer::Locks(key), at);
         }

@@ -7,8 +7,9 @@ use super::CoordinatorState;
 use super::expiry::{Sweep, VISITS_PER_TURN};
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
+use super::share_groups::ShareProgress;
 use crate::engine::group::share::Window;
-use crate::engine::group::{AnyGroup, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
+use crate::engine::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
@@ -43,6 +44,8 @@ pub struct VisibleOffset {
     pub offset: Offset,
     /// The time of the group's last commit for this partition.
     pub at_wall_ms: i64,
+    /// Set for a share group, whose start offset `offset` is.
+    pub share: Option<ShareProgress>,
 }
 
 /// The result of OffsetFetch for one partition.
@@ -78,10 +81,6 @@ pub struct OffsetReset {
     /// The offset that the operator saw, or `None` if there was none.
     pub before: Option<Offset>,
     pub offset: Offset,
-}
-
-fn start_of(window: &Window) -> VisibleOffset {
-    VisibleOffset { offset: window.start(), at_wall_ms: window.stored_wall_ms() }
 }
 
 /// Writing offsets.
@@ -178,15 +177,25 @@ impl CoordinatorState {
         committed.map_or(OffsetLookup::Absent, |committed| OffsetLookup::At(committed.position.clone()))
     }
 
+    fn start_of(&self, id: &GroupId, window: &Window, broker: &GroupConfig) -> VisibleOffset {
+        let share = Some(self.progress_of(id, window, broker));
+        VisibleOffset { offset: window.start(), at_wall_ms: window.stored_wall_ms(), share }
+    }
+
     /// Returns up to `limit` visible offsets, starting at `from`. The start offsets of share groups are among them.
-    pub fn visible_offsets(&self, from: Option<&OffsetKey>, limit: usize) -> Vec<(OffsetKey, VisibleOffset)> {
+    pub fn visible_offsets(
+        &self,
+        from: Option<&OffsetKey>,
+        limit: usize,
+        broker: &GroupConfig,
+    ) -> Vec<(OffsetKey, VisibleOffset)> {
         let first = || (GroupId::from(""), PartitionId(i64::MIN));
         let visible = |(key, stored): (&OffsetKey, &StoredOffset)| {
             let offset = match self.masks.get(key) {
                 Some(mask) => mask.visible.as_ref().map_or(-1, |visible| visible.position.offset),
                 None => stored.position.offset,
             };
-            (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms })
+            (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms, share: None })
         };
         let from = from.cloned().unwrap_or_else(first);
         let committed =
@@ -196,7 +205,7 @@ impl CoordinatorState {
             .range(from, |_| true)
             .filter(|(key, _)| self.has_part(key.1))
             .take(limit)
-            .map(|(key, window)| (key.clone(), start_of(window)));
+            .map(|(key, window)| (key.clone(), self.start_of(&key.0, window, broker)));
         let mut all: Vec<_> = committed.chain(starts).collect();
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         all.truncate(limit);
@@ -212,7 +221,7 @@ impl CoordinatorState {
     }
 
     /// Skips groups that do not exist.
-    pub fn group_progress(&self, ids: &[GroupId], now: Now) -> Vec<GroupProgress> {
+    pub fn group_progress(&self, ids: &[GroupId], broker: &GroupConfig, now: Now) -> Vec<GroupProgress> {
         let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, TransactionalId>> = SortedMap::new();
         for (txn, _, open) in self.open_transactions() {
             for (group, part) in open.staged.keys().filter(|(group, _)| ids.contains(group)) {
@@ -222,7 +231,10 @@ impl CoordinatorState {
         let progress = |id: &GroupId| {
             let group = self.groups.get(id)?;
             let offsets = self.stored_offsets(id).filter_map(|(part, stored)| {
-                Some((part, VisibleOffset { offset: self.committed(id, part)?, at_wall_ms: stored.at_wall_ms }))
+                Some((
+                    part,
+                    VisibleOffset { offset: self.committed(id, part)?, at_wall_ms: stored.at_wall_ms, share: None },
+                ))
             });
             Some(GroupProgress {
                 id: id.clone(),
@@ -232,7 +244,7 @@ impl CoordinatorState {
                 keeps_rebalancing: group.keeps_rebalancing(now),
                 reads: GroupTopics::of(group),
                 offsets: offsets
-                    .chain(self.windows_of(id).map(|(part, window)| (part, start_of(window))))
+                    .chain(self.windows_of(id).map(|(part, window)| (part, self.start_of(id, window, broker))))
                     .filter(|(part, _)| self.has_part(*part))
                     .collect(),
                 pending: pending.remove(id).unwrap_or_default(),

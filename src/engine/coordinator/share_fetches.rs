@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::dead_letters::Buried;
 use super::offsets::OffsetKey;
 use super::share_ranges::Growth;
 use crate::engine::group::share::{
@@ -45,7 +46,8 @@ pub struct Begun {
 pub struct ShareEffects {
     /// The parked requests that have lost their session, or whose view was out of date when they arrived.
     pub woken: Vec<ReplyTo>,
-    pub tallies: Vec<(OffsetKey, Tally)>,
+    pub tallies: Vec<Tally>,
+    pub buried: Vec<(OffsetKey, Buried)>,
 }
 
 /// The surroundings and the effects of one step.
@@ -140,8 +142,9 @@ impl CoordinatorState {
         }
     }
 
-    fn finish_deliveries(&mut self, key: OffsetKey, window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
-        turn.effects.tallies.push((key.clone(), tally));
+    fn finish_deliveries(&mut self, key: OffsetKey, mut window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
+        self.drop_unaddressed(&key, &mut window, turn);
+        turn.effects.tallies.push(tally);
         if is_in(Bug::AcknowledgmentNotStored) {
             return self.put_window(key, Some(window));
         }

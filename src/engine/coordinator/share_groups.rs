@@ -7,9 +7,10 @@ use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::memory::{StateKind, window_bytes};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
+use crate::engine::fetch::Isolation;
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{
-    Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, is_valid_id,
+    Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, WindowView, is_valid_id,
 };
 use crate::engine::group::{AnyGroup, GroupConfig};
 use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
@@ -20,7 +21,19 @@ pub struct ShareProgress {
     pub start: Offset,
     /// The number of offsets above `start` that are done.
     pub done: i64,
+    pub isolation: Isolation,
 }
+
+impl ShareProgress {
+    /// Counts the offsets below `end` that are not done. With the high watermark, this is the group's lag in Kafka's
+    /// protocol, and every other figure derives from it.
+    pub fn lag(self, log_start: Offset, end: Offset) -> i64 {
+        end.saturating_sub(self.start.max(log_start)).saturating_sub(self.done).max(0)
+    }
+}
+
+/// The most locks of one group that operators are shown.
+const MAX_LISTED_LOCKS: usize = 1_000;
 
 /// A start offset for a partition that has none, or the end of a log that the group's position is beyond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,12 +85,28 @@ impl CoordinatorState {
     }
 
     /// Handles DescribeShareGroupOffsets. An unknown group has no offsets.
-    pub fn share_progress(&self, id: &GroupId) -> Vec<(PartitionId, ShareProgress)> {
-        let progress = |window: &Window| ShareProgress { start: window.start(), done: window.done() };
-        self.windows_of(id)
-            .filter(|(part, _)| self.has_part(*part))
-            .map(|(part, window)| (part, progress(window)))
-            .collect()
+    pub fn share_progress(&self, id: &GroupId, broker: &GroupConfig) -> Vec<(PartitionId, ShareProgress)> {
+        let windows = self.windows_of(id).filter(|(part, _)| self.has_part(*part));
+        windows.map(|(part, window)| (part, self.progress_of(id, window, broker))).collect()
+    }
+
+    pub(super) fn progress_of(&self, id: &GroupId, window: &Window, broker: &GroupConfig) -> ShareProgress {
+        ShareProgress {
+            start: window.start(),
+            done: window.done(),
+            isolation: self.group_settings(id, broker).isolation,
+        }
+    }
+
+    /// Returns what the group has in flight and has given up.
+    pub fn window_views(&self, id: &GroupId) -> Vec<(PartitionId, WindowView)> {
+        let mut room = MAX_LISTED_LOCKS;
+        let view = |(part, window): (PartitionId, &Window)| {
+            let view = window.view(room);
+            room = room.saturating_sub(view.locks.len());
+            (part, view)
+        };
+        self.windows_of(id).map(view).collect()
     }
 
     /// Handles AlterShareGroupOffsets, which creates the group if necessary and forgets the records in flight (G-708).
@@ -161,7 +190,8 @@ impl CoordinatorState {
         let is_old = |wall_ms: i64| {
             empty_since_ms.is_some_and(|since_ms| now.wall_ms >= wall_ms.max(since_ms).saturating_add(retention_ms))
         };
-        let old = self.windows_of(id).filter(|(part, window)| is_old(window.stored_wall_ms()) || !self.has_part(*part));
+        let is_over = |window: &Window| is_old(window.stored_wall_ms()) && !window.owes_letters();
+        let old = self.windows_of(id).filter(|(part, window)| is_over(window) || !self.has_part(*part));
         for part in old.map(|(part, _)| part).collect::<Vec<_>>() {
             self.remove_window((id.clone(), part));
         }

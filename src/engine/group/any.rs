@@ -23,6 +23,8 @@ pub enum GroupType {
 }
 
 impl GroupType {
+    pub const ALL: [Self; 3] = [Self::Classic, Self::Consumer, Self::Share];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Classic => "classic",

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use super::GroupConfig;
+use super::share::letters::{COPY_CONFIG, LetterConfig, TOPIC_CONFIG};
 use crate::engine::catalog::{
     AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
 };
@@ -100,6 +101,8 @@ struct Key {
 
 const SESSION_MS: RangeInclusive<i32> = 1_000..=3_600_000;
 const HEARTBEAT_MS: RangeInclusive<i32> = 100..=1_200_000;
+/// The longest name of a topic.
+const MAX_TOPIC_BYTES: usize = 249;
 const MAX_VALUE_BYTES: usize = 64;
 
 /// A key whose value is a number in a range, and goes to one field of [`GroupSettings`].
@@ -126,12 +129,26 @@ const fn assignment_interval(name: &'static str) -> Key {
     }
 }
 
-const KEYS: [Key; 12] = [
+const KEYS: [Key; 14] = [
     assignment_interval("consumer.assignment.interval.ms"),
     number!("consumer.heartbeat.interval.ms" => consumer_heartbeat_interval_ms in HEARTBEAT_MS;
         "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms."),
     number!("consumer.session.timeout.ms" => consumer_session_timeout_ms in SESSION_MS;
         "How long a member with group.protocol=consumer may be silent, from 1000 to 3600000 ms."),
+    Key {
+        name: COPY_CONFIG,
+        kind: ConfigType::Boolean,
+        doc: "Whether a dead letter has the key and value of its record: true or false.",
+        set: |_, text| text.to_lowercase().parse::<bool>().ok().map(drop),
+        default: |_| "false".to_owned(),
+    },
+    Key {
+        name: TOPIC_CONFIG,
+        kind: ConfigType::String,
+        doc: "The topic for the records that a share group gives up, or nothing. Its name must not begin with __.",
+        set: |_, text| (!text.starts_with("__")).then_some(()),
+        default: |_| String::new(),
+    },
     assignment_interval("share.assignment.interval.ms"),
     Key {
         name: "share.auto.offset.reset",
@@ -197,13 +214,20 @@ impl GroupOverrides {
         &self.0
     }
 
+    /// Returns `None` if the group names no dead-letter topic.
+    pub fn dead_letters(&self) -> Option<LetterConfig> {
+        let topic = self.0.get(TOPIC_CONFIG).filter(|name| !name.is_empty())?.clone();
+        Some(LetterConfig { topic, copies: self.0.get(COPY_CONFIG).is_some_and(|it| it.eq_ignore_ascii_case("true")) })
+    }
+
     /// Applies all changes or none.
     pub fn altered(&self, changes: Vec<Alteration>, broker: &GroupConfig) -> Result<Self, CatalogError> {
         let invalid = |message| CatalogError { refusal: Refusal::InvalidConfig, message };
         let mut configs = self.0.clone();
         for Alteration { key: name, op } in changes {
             let accepts = |key: &Key, value: &str| {
-                value.len() <= MAX_VALUE_BYTES && (key.set)(&mut GroupSettings::defaults(broker), value).is_some()
+                let max_bytes = if key.name == TOPIC_CONFIG { MAX_TOPIC_BYTES } else { MAX_VALUE_BYTES };
+                value.len() <= max_bytes && (key.set)(&mut GroupSettings::defaults(broker), value).is_some()
             };
             match (KEYS.iter().find(|key| key.name == name), op) {
                 (_, AlterOp::Delete) => configs.remove(&name),

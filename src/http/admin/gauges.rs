@@ -169,6 +169,8 @@ impl Ops {
         ];
         let counts: Vec<(GroupState, u64)> = states.into_iter().zip(gauges.groups).collect();
         metrics.set_groups(&counts, gauges.members);
+        metrics.set_group_types(&gauges.group_types);
+        metrics.set_owed_letters(gauges.owed_letters);
         metrics.set_state_bytes(&gauges.state_bytes, to_u64(self.config.memory.state_bytes));
     }
 }

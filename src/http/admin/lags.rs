@@ -10,6 +10,8 @@ use tokio::task::JoinSet;
 use super::Ops;
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
+use crate::engine::coordinator::offsets::VisibleOffset;
+use crate::engine::fetch::Isolation;
 use crate::engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
 use crate::metrics::{GroupGauges, GroupLag};
 use crate::runtime::log_ends::LogEnds;
@@ -26,7 +28,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 struct GroupOffsets {
     /// The topics whose partitions all count, because the group assigns them to its members.
     topics: SortedSet<TopicName>,
-    offsets: Vec<(PartitionId, Offset)>,
+    offsets: Vec<(PartitionId, VisibleOffset)>,
     is_active: bool,
     assigned: AssignmentMode,
 }
@@ -88,6 +90,7 @@ impl Ops {
         let mut groups: SortedMap<GroupId, GroupOffsets> = SortedMap::new();
         for (id, reads) in self.broker.group_topics().await.ok()? {
             let GroupTopics { topics, has_members: is_active, assigned } = reads;
+            let topics = if assigned == AssignmentMode::Shared { SortedSet::new() } else { topics };
             let group = GroupOffsets { topics, offsets: Vec::new(), is_active, assigned };
             groups.insert(id, group);
         }
@@ -96,7 +99,7 @@ impl Ops {
             let group = groups.entry(id).or_default();
             group.is_active |= now.wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS;
             if seen.offset >= 0 {
-                group.offsets.push((part, seen.offset));
+                group.offsets.push((part, seen));
                 if group.assigned == AssignmentMode::ByGroup && !group.topics.contains(&topic.name) {
                     group.topics.insert(topic.name.clone());
                 }
@@ -166,20 +169,29 @@ fn lags(
         });
     }
     let lag = |group: &GroupOffsets| {
-        if group.assigned == AssignmentMode::ByMember {
-            let left = |(part, offset): &(PartitionId, Offset)| Some(behind(ends.get(part)?, *offset));
+        if group.assigned != AssignmentMode::ByGroup {
+            let left = |(part, seen): &(PartitionId, VisibleOffset)| Some(lag_of(ends.get(part)?, seen));
             return group.offsets.iter().map(left).sum();
         }
         let whole: GroupLag = group.topics.iter().map(|name| topics.get(name).copied().flatten()).sum::<Option<_>>()?;
-        let read = group.offsets.iter().filter_map(|(part, offset)| {
+        let read = group.offsets.iter().filter_map(|(part, seen)| {
             let ends = ends.get(part)?;
-            let (all, left) = (behind(ends, ends.log_start), behind(ends, *offset));
+            let (all, left) = (behind(ends, ends.log_start), lag_of(ends, seen));
             Some(all.without(left))
         });
         Some(whole.without(read.sum()))
     };
     let to_metric = |group: &GroupOffsets| GroupGauges { lag: lag(group), is_active: group.is_active };
     groups.iter().map(|(id, group)| (id.clone(), to_metric(group))).collect()
+}
+
+/// No transaction holds back a share group that reads uncommitted records, so its two lags are the same.
+pub(crate) fn lag_of(ends: &LogEnds, seen: &VisibleOffset) -> GroupLag {
+    let Some(progress) = seen.share else { return behind(ends, seen.offset) };
+    let readable = if progress.isolation == Isolation::ReadCommitted { ends.last_stable } else { ends.high_watermark };
+    let [to_stable, to_high_watermark] =
+        [readable, ends.high_watermark].map(|end| progress.lag(ends.log_start, end).unsigned_abs());
+    GroupLag { to_stable, to_high_watermark }
 }
 
 pub(crate) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
@@ -209,7 +221,8 @@ mod tests {
     fn group(topics: &[&str], offsets: &[(i64, Offset)]) -> GroupOffsets {
         let assigned = if topics.is_empty() { AssignmentMode::ByMember } else { AssignmentMode::ByGroup };
         let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
-        let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), *offset)).collect();
+        let seen = |offset| VisibleOffset { offset, at_wall_ms: 0, share: None };
+        let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), seen(*offset))).collect();
         GroupOffsets { topics, offsets, is_active: true, assigned }
     }
 

@@ -16,6 +16,7 @@ mod ops;
 mod routes;
 pub(super) mod transactions;
 mod watchdog;
+pub(super) mod whole;
 
 use std::sync::Arc;
 

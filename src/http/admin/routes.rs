@@ -7,7 +7,7 @@ use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Method, Request, StatusCode};
 use serde::Serialize;
 
-use super::{Gate, Ops, State, backup, client_metrics, cluster, faults, health, ops, transactions};
+use super::{Gate, Ops, State, backup, client_metrics, cluster, faults, health, ops, transactions, whole};
 use crate::engine::access::{Operation, ResourceType};
 use crate::http::connections::Remote;
 use crate::http::query::{Query, decoded};
@@ -19,6 +19,7 @@ use crate::http::{ApiError, Caller};
 const ROUTES: &[&[Route]] = &[
     health::ROUTES,
     transactions::ROUTES,
+    whole::ROUTES,
     ops::ROUTES,
     client_metrics::ROUTES,
     faults::ROUTES,

@@ -195,6 +195,6 @@ impl Console {
     }
 }
 
-fn refused((refusal, message): AccessError) -> ApiError {
+pub(super) fn refused((refusal, message): AccessError) -> ApiError {
     if refusal == Refusal::PolicyViolation { ApiError::conflict(message) } else { ApiError::invalid(message) }
 }

@@ -75,6 +75,8 @@ impl Console {
             "ready": readiness.ready,
             "reasons": readiness.reasons,
             "read_only": config.console.read_only,
+            "may_delete_topics": config.topics.allow_delete,
+            "dead_letter_prefix": config.groups.dead_letter_prefix,
             "security": security,
             "user": caller.principal().map(|principal| principal.name()),
             "denied": caller.denied(ResourceType::Cluster, CLUSTER),
@@ -129,6 +131,7 @@ impl Console {
             "transactional_ids": ids,
             "open_transactions": open,
             "held_partitions": held.len(),
+            "long_held_partitions": held.iter().filter(|(_, slot)| self.is_held_long(&slot.shared.published())).count(),
         }))
     }
 
@@ -145,6 +148,7 @@ impl Console {
             "state_limit_bytes": self.ops.config.memory.state_bytes,
             "open_transactions": open.map(|(_, count)| count),
             "held_partitions": partitions.iter().filter(|(_, slot)| holds_back(&slot.shared.published())).count(),
+            "long_held_partitions": partitions.iter().filter(|(_, slot)| self.is_held_long(&slot.shared.published())).count(),
         }))
     }
 }

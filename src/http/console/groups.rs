@@ -1,26 +1,28 @@
-//! Describes consumer groups, diagnoses their lag, and resets their offsets.
+//! Describes groups of all types, and diagnoses their lag.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::parameters::Listing;
-use super::routes::{Audit, ChangeRoute, FILTERED, ReadRoute, change, get, on, read};
+use super::routes::{FILTERED, ReadRoute, get, read};
+use super::share_groups::{Queue, QueueJson};
 use super::{ApiError, ApiResult, Console};
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::Catalog;
+use crate::engine::catalog::{Catalog, ConfigSource, ConfigValue};
 use crate::engine::coordinator::groups::AssignmentMode;
-use crate::engine::coordinator::offsets::{GroupProgress, OffsetReset};
-use crate::engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet, sort_by, sort_by_key};
+use crate::engine::coordinator::offsets::GroupProgress;
+use crate::engine::group::GroupType;
+use crate::engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, sort_by, sort_by_key};
 use crate::http::Caller;
-use crate::http::admin::lags::behind;
+use crate::http::admin::lags::{behind, lag_of};
 use crate::http::admin::transactions::is_visible;
 use crate::http::v1::{Holder, Page};
 use crate::runtime::log_ends::LogEnds;
-use crate::runtime::readable::whole_bounds;
+use crate::runtime::messages::ShareDetails;
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;
@@ -36,50 +38,10 @@ pub(super) const READS: &[ReadRoute] = &[
     get("/v1/groups/{id}", |console, caller, [id, ..], _| {
         read(caller.needs(Operation::Describe, ResourceType::Group, id), console.get_group(id, caller))
     }),
+    get("/v1/groups/{id}/settings", |console, caller, [id, ..], _| {
+        read(caller.needs(Operation::DescribeConfigs, ResourceType::Group, id), console.get_group_settings(id))
+    }),
 ];
-
-pub(super) const CHANGES: &[ChangeRoute] = &[on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
-    let reset: Reset = sent.json()?;
-    let targets: Vec<String> = reset.items.iter().map(ResetItem::target).collect();
-    let audit = Audit::new("reset offsets", id).details(&targets.join(", "));
-    let topics = reset.items.iter().try_for_each(|item| caller.needs_on_topic(Operation::Read, &item.topic));
-    let allowed = caller.needs(Operation::Read, ResourceType::Group, id).and(topics);
-    // A dry run changes nothing.
-    change(if reset.dry_run { audit.only_if_denied() } else { audit }, allowed, console.reset(id, reset))
-})];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Reset {
-    dry_run: bool,
-    items: Vec<ResetItem>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ResetItem {
-    topic: String,
-    partition: i32,
-    offset: Option<Offset>,
-    time_unix_ms: Option<i64>,
-    /// The offset that the group must currently have. If absent, any offset is replaced. If `null`, the group must have
-    /// none.
-    #[serde(default, deserialize_with = "present")]
-    expected: Option<Option<Offset>>,
-}
-
-fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<Offset>>, D::Error> {
-    Option::deserialize(from).map(Some)
-}
-
-impl ResetItem {
-    fn target(&self) -> String {
-        match self.offset {
-            Some(offset) => format!("{}-{} to {offset}", self.topic, self.partition),
-            None => format!("{}-{} to time {}", self.topic, self.partition, self.time_unix_ms.unwrap_or_default()),
-        }
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -101,6 +63,9 @@ struct Lag {
     left_records: Option<u64>,
     #[serde(skip)]
     next_age_ms: Option<i64>,
+    /// Whether a transaction has held the partition's readers back for long enough to say so.
+    #[serde(skip)]
+    is_held: bool,
 }
 
 impl Lag {
@@ -115,7 +80,7 @@ type Lags = SortedMap<PartitionId, (Option<LogEnds>, Lag)>;
 struct GroupJson<Members> {
     group_id: String,
     state: &'static str,
-    /// The members' `group.protocol`: classic or consumer.
+    /// `share`, or the members' `group.protocol`: `classic` or `consumer`.
     group_type: &'static str,
     protocol: String,
     assignor: String,
@@ -132,6 +97,8 @@ struct GroupDetail<'a> {
     #[serde(flatten)]
     group: GroupJson<Vec<Value>>,
     offsets: Vec<OffsetJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    share: Option<QueueJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
 }
@@ -150,6 +117,8 @@ struct OffsetJson<'a> {
     owner: Option<&'a str>,
     pending_txn: Option<&'a str>,
     holder: Option<&'a Holder>,
+    #[serde(flatten)]
+    queue: Option<Queue>,
 }
 
 impl Console {
@@ -180,7 +149,7 @@ impl Console {
         self.reply(Page { total, items })
     }
 
-    async fn group(&self, id: &str) -> Result<GroupProgress, ApiError> {
+    pub(super) async fn group(&self, id: &str) -> Result<GroupProgress, ApiError> {
         let found = self.broker.group_progress(vec![id.into()]).await?.pop();
         found.ok_or_else(|| ApiError::unknown(format!("There is no group {id}.")))
     }
@@ -188,6 +157,8 @@ impl Console {
     async fn get_group(self: &Arc<Self>, id: &str, caller: &Caller) -> ApiResult {
         let (mut group, catalog) = (self.group(id).await?, self.broker.catalog());
         redact(&mut group, caller, &catalog);
+        let details =
+            if group.group_type == GroupType::Share { Some(self.broker.share_details(id.into()).await?) } else { None };
         let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
         let (blocked, reader) = (self.ops.blocked(caller).await?.items, caller.clone());
         let (lags, group) = self
@@ -195,23 +166,9 @@ impl Console {
             .await?;
         let holders: SortedMap<_, _> =
             blocked.iter().map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder)).collect();
-        let (mut members, mut owners) = (Vec::new(), SortedMap::new());
-        for member in &group.description.members {
-            let mut assigned =
-                member.assigned().filter(|_| group.reads.assigned == AssignmentMode::ByGroup).unwrap_or_default();
-            assigned.retain(|(topic, _)| caller.sees_topic(topic));
-            for (topic, indexes) in &assigned {
-                let parts = indexes.iter().filter_map(|index| catalog.part_id(topic, *index));
-                owners.extend(parts.map(|part| (part, member.client_id.as_str())));
-            }
-            members.push(json!({
-                "member_id": member.member.as_str(),
-                "client_id": member.client_id,
-                "address": member.client_host.trim_start_matches('/'),
-                "instance_id": member.instance.as_ref().map(|id| id.as_str()),
-                "partitions": assigned,
-            }));
-        }
+        let (members, owners) = members_of(&group, details.as_ref(), &catalog, caller);
+        let windows: SortedMap<_, _> =
+            details.iter().flat_map(|it| &it.windows).map(|(part, it)| (*part, it)).collect();
         let offsets = lags.iter().filter_map(|(part, (ends, lag))| {
             let ((topic, partition), committed) = (catalog.part(*part)?, group.offsets.get(part));
             Some(OffsetJson {
@@ -226,6 +183,7 @@ impl Console {
                 owner: owners.get(part).copied(),
                 pending_txn: group.pending.get(part).map(|id| id.as_str()),
                 holder: holders.get(&(topic.name.as_str(), partition)).and_then(|holder| holder.as_ref()),
+                queue: windows.get(part).map(|window| Queue::of(window, lag.lag_stable)),
             })
         });
         let mut offsets: Vec<_> = offsets.collect();
@@ -233,8 +191,19 @@ impl Console {
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members),
             offsets,
+            share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
             denied: caller.denied(ResourceType::Group, id),
         })
+    }
+
+    /// A group may be configured before its first member joins, so it need not exist.
+    async fn get_group_settings(&self, id: &str) -> ApiResult {
+        let entries = self.broker.group_configs(id.into(), Vec::new()).await?.into_iter().filter_map(|entry| {
+            let ConfigValue::Text(value) = entry.value else { return None };
+            let source = if entry.source == ConfigSource::Group { "group" } else { "default" };
+            Some(json!({ "name": entry.name, "value": value, "source": source, "description": entry.documentation }))
+        });
+        self.reply(json!({ "settings": entries.collect::<Value>() }))
     }
 
     async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> SortedMap<PartitionId, LogEnds> {
@@ -258,16 +227,22 @@ impl Console {
         };
         let lag = |part: PartitionId| {
             let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
-            let from = group.offsets.get(&part).map_or(0, |commit| commit.offset).max(ends.log_start);
-            let offsets = behind(ends, from);
+            let (seen, slot) = (group.offsets.get(&part), self.broker.router().partitions.slot(part));
+            let from = seen.map_or(0, |commit| commit.offset).max(ends.log_start);
+            let offsets = seen.map_or_else(|| behind(ends, from), |seen| lag_of(ends, seen));
             let lag = Lag {
                 lag_stable: Some(offsets.to_stable),
                 lag_high_watermark: Some(offsets.to_high_watermark),
+                is_held: slot.is_some_and(|slot| self.is_held_long(&slot.shared.published())),
                 ..Lag::default()
             };
             let counted = match offsets.to_stable {
                 0 => Some(Lag { left_records: Some(0), ..lag }),
                 _ if Instant::now() >= deadline || !reads(part) => None,
+                // Records above a start offset may be done, so only the age of the first one is of use.
+                _ if group.group_type == GroupType::Share => self
+                    .with_records(lag, part, from..ends.high_watermark)
+                    .map(|aged| Lag { left_records: None, ..aged }),
                 _ => self.with_records(lag, part, from..ends.last_stable),
             };
             (Some(*ends), counted.unwrap_or(lag))
@@ -295,37 +270,40 @@ impl Console {
             ..lag
         })
     }
+}
 
-    async fn reset(&self, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
-        let group = self.group(id).await?;
-        if group.reads.has_members {
-            return Err(Refusal::NonEmptyGroup.into());
+/// Returns the members, and the client id that owns each partition. The members of a share group own none: each reads all
+/// partitions of its topics.
+fn members_of<'a>(
+    group: &'a GroupProgress,
+    share: Option<&ShareDetails>,
+    catalog: &Catalog,
+    caller: &Caller,
+) -> (Vec<Value>, SortedMap<PartitionId, &'a str>) {
+    let subscribed: SortedMap<_, _> =
+        share.iter().flat_map(|it| it.group.members()).map(|it| (&it.id, &it.names)).collect();
+    let (mut members, mut owners) = (Vec::new(), SortedMap::new());
+    for member in &group.description.members {
+        let mut assigned =
+            member.assigned().filter(|_| group.reads.assigned == AssignmentMode::ByGroup).unwrap_or_default();
+        assigned.retain(|(topic, _)| caller.sees_topic(topic));
+        for (topic, indexes) in &assigned {
+            let parts = indexes.iter().filter_map(|index| catalog.part_id(topic, *index));
+            owners.extend(parts.map(|part| (part, member.client_id.as_str())));
         }
-        let (mut resets, mut moved) = (SortedMap::new(), Vec::new());
-        for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
-            let part = self.part(&topic, partition)?;
-            let before = group.offsets.get(&part).map(|commit| commit.offset);
-            if expected.is_some_and(|expected| expected != before) {
-                return Err(Refusal::UnstableOffsetCommit.into());
-            }
-            let log = self.broker.readable(part).await?;
-            let bounds = whole_bounds(&log.published)?;
-            let offset = match (offset, time_unix_ms) {
-                (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),
-                (None, Some(unix_ms)) => self.offset_at(&log, unix_ms).await?,
-                _ => return Err(ApiError::invalid("Each item needs either offset or time_unix_ms.")),
-            };
-            if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
-                return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
-            }
-            moved.push(json!({ "topic": topic, "partition": partition, "offset": offset, "before": before }));
-        }
-        if !dry_run {
-            // The coordinator checks members and offsets once more, in the step that stores the new ones.
-            self.broker.reset_offsets(group.id, resets.into_values().collect()).await?;
-        }
-        self.reply(json!({ "dry_run": dry_run, "moved": moved }))
+        let shared =
+            subscribed.get(&member.member).into_iter().flat_map(|names| names.iter()).map(|name| name.as_str());
+        let shared = shared.filter(|name| catalog.topic(name).is_some() && caller.sees_topic(name));
+        members.push(json!({
+            "member_id": member.member.as_str(),
+            "client_id": member.client_id,
+            "address": member.client_host.trim_start_matches('/'),
+            "instance_id": member.instance.as_ref().map(|id| id.as_str()),
+            "partitions": assigned,
+            "shared_topics": shared.collect::<Value>(),
+        }));
     }
+    (members, owners)
 }
 
 /// Removes the entries that the caller may not describe (T-914). This must precede any sum or diagnosis.
@@ -364,7 +342,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
             lag_stable: sum(|lag| lag.lag_stable),
             lag_high_watermark: sum(|lag| lag.lag_high_watermark),
             left_records: sum(|lag| lag.left_records),
-            next_age_ms: None,
+            ..Lag::default()
         },
     }
 }
@@ -374,7 +352,7 @@ fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
     let waits = |(part, (ends, lag)): (&PartitionId, &(Option<LogEnds>, Lag))| {
         let is_beyond = group.offsets.get(part).map(|commit| commit.offset) > ends.map(|ends| ends.last_stable);
-        !is_beyond && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
+        !is_beyond && lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };
     if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
         Diagnosis::Stopped

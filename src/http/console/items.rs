@@ -1,20 +1,17 @@
-//! The JSON form of records and markers, and the text search in records.
+//! The JSON form of records and markers.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use memchr::memmem::Finder;
 use serde::Serialize;
 
-use crate::engine::batch::contents::StoredRecord;
 use crate::engine::batch::{Header, add_sequence};
 use crate::engine::{Offset, Outcome};
+use crate::payload::{Framed, Meaning, Search, Shown};
 
 /// The size charged for a header in addition to its name and value, so that many empty headers are truncated too.
 const HEADER_COST_BYTES: usize = 16;
 /// The number of bytes that an excerpt includes before a search match.
 const CONTEXT_BYTES: usize = 40;
-/// Bytes that are lowercased and searched at a time.
-const PIECE_BYTES: usize = 16 << 10;
 
 #[derive(Serialize)]
 pub(super) struct Item {
@@ -73,6 +70,18 @@ struct Excerpt {
     cut: bool,
     #[serde(skip_serializing_if = "is_default")]
     skipped: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema: Option<Box<SchemaJson>>,
+}
+
+/// What a schema registry makes of a key or value. Without a registry, only the id is known.
+#[derive(Serialize)]
+struct SchemaJson {
+    id: i32,
+    format: Option<&'static str>,
+    /// Its text is JSON.
+    decoded: Option<Excerpt>,
+    error: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -100,13 +109,8 @@ impl Item {
         Self { partition, offset, timestamp_unix_ms, txn: None, txn_producer: Some(batch.producer_id), kind }
     }
 
-    pub(super) fn record(
-        partition: i32,
-        batch: &Header,
-        record: &StoredRecord<'_>,
-        cut: usize,
-        search: &mut Search,
-    ) -> Self {
+    pub(super) fn record(partition: i32, batch: &Header, shown: &Shown<'_>, cut: usize, search: &mut Search) -> Self {
+        let record = shown.record;
         let (mut headers, mut headers_cut, mut budget) = (Vec::new(), false, cut);
         for (name, value) in record.headers() {
             let Some(left) = budget.checked_sub(name.len() + HEADER_COST_BYTES) else {
@@ -121,8 +125,8 @@ impl Item {
         let codec = (0..).zip(["none", "gzip", "snappy", "lz4", "zstd"]).find(|(codec, _)| *codec == batch.codec());
         let kind = Kind::Record(Box::new(Record {
             timestamp_type: if batch.is_log_append_time() { "log_append" } else { "create" },
-            key: record.key.map(|key| Excerpt::of(key, cut, search)),
-            value: record.value.map(|value| Excerpt::of(value, cut, search)),
+            key: record.key.map(|key| Excerpt::described(key, shown.key.as_ref(), cut, search)),
+            value: record.value.map(|value| Excerpt::described(value, shown.value.as_ref(), cut, search)),
             headers,
             headers_cut,
             size_bytes: record.size,
@@ -138,58 +142,42 @@ impl Item {
     }
 
     /// Estimates the memory that the item for this record needs.
-    pub(super) fn bytes_of(record: &StoredRecord<'_>, cut: usize) -> usize {
-        size_of::<Self>() + size_of::<Record>() + record.size.min(3 * cut)
+    pub(super) fn bytes_of(shown: &Shown<'_>, cut: usize) -> usize {
+        let decoded = [&shown.key, &shown.value].into_iter().flatten().map(|framed| framed.json().map_or(0, str::len));
+        let decoded: usize = decoded.map(|bytes| size_of::<SchemaJson>() + bytes.min(cut)).sum();
+        size_of::<Self>() + size_of::<Record>() + shown.record.size.min(3 * cut) + decoded
     }
 }
 
 impl Excerpt {
+    fn described(bytes: &[u8], framed: Option<&Framed>, max: usize, search: &mut Search) -> Self {
+        let schema = framed.map(|Framed { schema_id: id, meaning }| {
+            let (format, decoded, error) = match meaning {
+                Meaning::Unknown => (None, None, None),
+                Meaning::Decoded { format, json } => {
+                    (Some(*format), Some(Self::of(json.as_bytes(), max, search)), None)
+                }
+                Meaning::Undecoded(why) => (None, None, Some(why.clone())),
+            };
+            Box::new(SchemaJson { id: *id, format, decoded, error })
+        });
+        Self { schema, ..Self::of(bytes, max, search) }
+    }
+
     /// Takes the first `max` bytes, or the bytes around the search match if it comes later.
     fn of(bytes: &[u8], max: usize, search: &mut Search) -> Self {
         let (size, cut) = (bytes.len(), bytes.len() > max);
         let found = if cut { search.find(bytes) } else { None };
-        let beyond = found.filter(|at| at + search.len() > max);
-        let from = beyond.map_or(0, |at| at.saturating_sub(CONTEXT_BYTES.min(max.saturating_sub(search.len()))));
+        let beyond = found.filter(|at| at + search.bytes() > max);
+        let from = beyond.map_or(0, |at| at.saturating_sub(CONTEXT_BYTES.min(max.saturating_sub(search.bytes()))));
         let to = size.min(from + max);
         let Ok(text) = std::str::from_utf8(bytes) else {
             let content = Content::Base64(BASE64_STANDARD.encode(bytes.get(from..to).unwrap_or_default()));
-            return Self { size, content, cut, skipped: from };
+            return Self { size, content, cut, skipped: from, schema: None };
         };
         let mut boundaries = (from..=to).filter(|at| text.is_char_boundary(*at));
         let from = boundaries.next().unwrap_or(from);
         let part = text.get(from..boundaries.next_back().unwrap_or(from)).unwrap_or_default();
-        Self { size, content: Content::Text(part.to_owned()), cut, skipped: from }
-    }
-}
-
-/// Looks for bytes, ignoring ASCII case. The empty search matches every record.
-pub(super) struct Search {
-    finder: Finder<'static>,
-    lowercase: Vec<u8>,
-}
-
-impl Search {
-    pub(super) fn new(text: &str) -> Self {
-        Self { finder: Finder::new(&text.to_ascii_lowercase()).into_owned(), lowercase: Vec::new() }
-    }
-
-    pub(super) fn matches(&mut self, record: &StoredRecord<'_>) -> bool {
-        let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
-        let mut fields = [record.key, record.value].into_iter().chain(headers).flatten();
-        self.len() == 0 || fields.any(|bytes| self.find(bytes).is_some())
-    }
-
-    fn len(&self) -> usize {
-        self.finder.needle().len()
-    }
-
-    fn find(&mut self, bytes: &[u8]) -> Option<usize> {
-        // Pieces overlap, so that a match across a boundary is whole in one of them.
-        let overlap = self.len().checked_sub(1)?;
-        (0..bytes.len()).step_by(PIECE_BYTES).find_map(|from| {
-            bytes.get(from..bytes.len().min(from + PIECE_BYTES + overlap))?.clone_into(&mut self.lowercase);
-            self.lowercase.make_ascii_lowercase();
-            self.finder.find(&self.lowercase).map(|at| from + at)
-        })
+        Self { size, content: Content::Text(part.to_owned()), cut, skipped: from, schema: None }
     }
 }

@@ -8,11 +8,11 @@ use serde_json::json;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::events::Event;
 use super::parameters::{MAX_ROWS, Positions, Rows};
 use super::records::Bounds;
 use super::routes::{ReadRoute, get, read};
 use super::scan::{Cursor, Direction};
+use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
@@ -45,7 +45,7 @@ struct LiveStream {
     cut: usize,
     /// The next offset of each partition.
     positions: Positions,
-    events: Sender<Event>,
+    events: Sender<Piece>,
 }
 
 impl Console {
@@ -87,6 +87,8 @@ impl Console {
                 () = self.broker.stopping() => {}
             }
             drop(permit);
+            // A client that does not read has no use for a clean end.
+            drop(events.try_send(None));
         });
         Ok(ApiReply::Events(stream))
     }
@@ -131,7 +133,7 @@ impl LiveStream {
         if reached.0 == self.positions.0 {
             return Ok(0);
         }
-        let rows = Rows { limit, search: String::new(), only_committed: false, cut: self.cut };
+        let rows = Rows::unfiltered(limit, self.cut);
         let (mut page, _) = self.console.read_page(cursors, Direction::Backward, rows, &self.caller).await?;
         let skipped = deleted + page.unread + page.scan.too_large;
         if skipped > 0 {
@@ -144,7 +146,7 @@ impl LiveStream {
     }
 
     async fn send(&self, name: &'static str, data: impl Serialize) -> Result<(), ApiError> {
-        let event = Event { name, id: self.positions.to_string(), data: self.console.json(data)? };
-        self.events.send(event).await.map_err(ApiError::internal)
+        let event = event(name, &self.positions.to_string(), &self.console.json(data)?);
+        self.events.send(Some(event)).await.map_err(ApiError::internal)
     }
 }

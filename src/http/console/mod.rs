@@ -7,8 +7,9 @@
 mod access;
 mod broker;
 mod counts;
-pub(super) mod events;
+mod export;
 mod files;
+mod group_changes;
 mod groups;
 pub(super) mod guard;
 mod items;
@@ -16,11 +17,14 @@ mod live;
 mod outcomes;
 mod parameters;
 pub(super) mod port;
+mod quotas;
 mod records;
 mod routes;
 mod scan;
 mod send;
+mod share_groups;
 mod sign_in;
+pub(super) mod stream;
 mod topic_changes;
 mod topics;
 mod transactions;
@@ -34,46 +38,66 @@ use tokio::sync::{Mutex, Semaphore, mpsc};
 
 use super::ApiError;
 use super::admin::Ops;
+use super::admin::gauges::{held_ms, holds_back};
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::{self, Config};
 use crate::engine::catalog::Topic;
 use crate::engine::{PartitionId, Refusal};
 use crate::net::Network;
+use crate::payload::Registry;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
+use crate::runtime::partition::published::Published;
 pub(crate) use port::serve;
 
 const HISTORY_BYTES: usize = 5 << 20;
+/// Every healthy transaction holds readers back for a moment. From this age on, the console says so.
+const LONG_HELD_MS: i64 = 1_000;
 
 type ApiResult = Result<ApiReply, ApiError>;
 
 enum ApiReply {
     Json(StatusCode, Vec<u8>),
     Download { file_name: String, bytes: Vec<u8> },
-    Events(mpsc::Receiver<events::Event>),
+    Events(mpsc::Receiver<stream::Piece>),
+    Export { file_name: String, kind: &'static str, pieces: mpsc::Receiver<stream::Piece> },
 }
 
 /// The state behind the console's API.
 ///
 /// A request passes `port` and `routes`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
-/// `topic_changes`, `groups`, `transactions`, `access`, `send`, `records` or `live`. The last two read rows with `scan`,
-/// and then find each row's transaction with `outcomes`.
+/// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,
+/// `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
 pub(crate) struct Console {
     ops: Arc<Ops>,
     broker: Arc<Broker>,
     network: Arc<Network>,
     scans: records::Scans,
     streams: Arc<Semaphore>,
+    exports: Arc<Semaphore>,
+    registry: Option<Arc<Registry>>,
     counts: counts::Counts,
     sizes: Mutex<Option<topics::Sizes>>,
     /// Locked from choosing a transactional id until its transaction is open, so that no two requests choose the same
     /// id.
     sending: Mutex<()>,
+    /// Locked during a redrive, so that only one holds records in memory.
+    redriving: Mutex<()>,
 }
 
 /// An empty history that fits the broker's memory.
 pub(crate) fn history(config: &Config, clock: &Clock) -> Arc<History> {
     Arc::new(History::new(clock.clone(), HISTORY_BYTES.min(memory_bytes(config) / 128)))
+}
+
+fn registry(settings: &config::Console, memory_bytes: usize) -> Result<Option<Arc<Registry>>, String> {
+    let cache_bytes = (memory_bytes / 512).clamp(256 << 10, 4 << 20);
+    settings.registry.as_ref().map(|registry| Registry::new(registry, cache_bytes).map(Arc::new)).transpose()
+}
+
+/// Fails if the schema registry's settings are unusable. It sends no request.
+pub(crate) fn check_registry(settings: &config::Console) -> Result<(), String> {
+    registry(settings, 0).map(drop)
 }
 
 fn memory_bytes(config: &Config) -> usize {
@@ -86,9 +110,16 @@ impl Console {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
             streams: Arc::new(Semaphore::new(live::MAX_STREAMS)),
+            exports: Arc::new(Semaphore::new(export::MAX_EXPORTS)),
+            // Startup has checked it, but in a cluster its CA file may have changed before this broker leads.
+            registry: registry(&ops.config.console, memory_bytes(&ops.config)).unwrap_or_else(|why| {
+                tracing::warn!("{why}");
+                None
+            }),
             counts: counts::Counts::default(),
             sizes: Mutex::default(),
             sending: Mutex::default(),
+            redriving: Mutex::default(),
             ops,
             network,
         }
@@ -115,6 +146,10 @@ impl Console {
 
     fn now_ms(&self) -> i64 {
         self.broker.clock().now().wall_ms
+    }
+
+    fn is_held_long(&self, view: &Published) -> bool {
+        holds_back(view) && held_ms(view, self.now_ms()) >= LONG_HELD_MS
     }
 
     fn topic(&self, name: &str) -> Result<Arc<Topic>, ApiError> {

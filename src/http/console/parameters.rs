@@ -7,6 +7,7 @@ use hyper::http::request::Parts;
 
 use super::ApiError;
 use crate::engine::{Offset, SortedMap};
+use crate::http::admin::whole::RecordName;
 use crate::http::origin::header;
 use crate::http::query::Query;
 use crate::http::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
@@ -30,8 +31,18 @@ pub(super) struct Rows {
     pub(super) limit: usize,
     pub(super) search: String,
     pub(super) only_committed: bool,
+    /// Only the rows of this producer id are returned.
+    pub(super) producer: Option<i64>,
+    /// The page ends before this offset.
+    pub(super) until: Option<Offset>,
     /// The maximum bytes returned for a key, for a value, and for all headers together.
     pub(super) cut: usize,
+}
+
+impl Rows {
+    pub(super) const fn unfiltered(limit: usize, cut: usize) -> Self {
+        Self { limit, search: String::new(), only_committed: false, producer: None, until: None, cut }
+    }
 }
 
 /// The start of a page of records. `Before` and `After` are the cursors that a response returns as `next`.
@@ -126,6 +137,12 @@ impl<'a> Parameters<'a> {
     }
 
     pub(super) fn rows(&mut self) -> Result<Rows, ApiError> {
+        let filter = self.filter_of_rows()?;
+        Ok(Rows { limit: self.bounded("limit", ROWS, MAX_ROWS)?, cut: self.cut()?, ..filter })
+    }
+
+    /// Takes the parameters that choose records, without those that limit a page.
+    pub(super) fn filter_of_rows(&mut self) -> Result<Rows, ApiError> {
         let only_committed = match self.text("view")?.as_str() {
             "" | "all" => false,
             "committed" => true,
@@ -135,7 +152,17 @@ impl<'a> Parameters<'a> {
         if search.len() > MAX_SEARCH_BYTES {
             return Err(ApiError::invalid("Search for at most 1,024 bytes."));
         }
-        Ok(Rows { limit: self.bounded("limit", ROWS, MAX_ROWS)?, search, only_committed, cut: self.cut()? })
+        let (producer, until) = (self.take("producer", NUMBER)?, self.take("until", NUMBER)?);
+        Ok(Rows { search, only_committed, producer, until, ..Rows::unfiltered(usize::MAX, usize::MAX) })
+    }
+
+    pub(super) fn start(&mut self) -> Result<Start, ApiError> {
+        let from = self.take("from", "newest, oldest, offset:N, time:MS, or the next field of a response")?;
+        Ok(from.unwrap_or(Start::Newest))
+    }
+
+    pub(super) fn record(&mut self) -> Result<RecordName, ApiError> {
+        RecordName::of(&mut self.query)
     }
 
     /// Takes all parameters. A form sends its empty fields too, and they filter nothing.

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use super::routes::{self, Sent};
 use super::sign_in::SignIn;
-use super::{ApiError, ApiReply, Console, events, files, guard};
+use super::{ApiError, ApiReply, Console, files, guard, stream};
 use crate::auth::tls::Acceptor;
 use crate::http::connections::{self, Listening, Remote};
 use crate::http::response::build_response;
@@ -39,7 +39,7 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
 
-pub(in crate::http) type Body = Either<Full<Bytes>, events::Stream>;
+pub(in crate::http) type Body = Either<Full<Bytes>, stream::Stream>;
 
 pub(in crate::http) struct Port {
     console: Arc<Console>,
@@ -132,7 +132,12 @@ impl Port {
 
     async fn respond(&self, reply: ApiReply, request_headers: &HeaderMap) -> Result<Response<Body>, ApiError> {
         let (status, kind, bytes, header) = match reply {
-            ApiReply::Events(events) => return Ok(events::response(events).map(Either::Right)),
+            ApiReply::Events(events) => return Ok(stream::response("text/event-stream", events).map(Either::Right)),
+            ApiReply::Export { file_name, kind, pieces } => {
+                let mut response = stream::response(kind, pieces);
+                response.headers_mut().insert(CONTENT_DISPOSITION, attachment(&file_name)?);
+                return Ok(response.map(Either::Right));
+            }
             ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
                 let compressed =
                     crate::runtime::futures::blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
@@ -140,10 +145,12 @@ impl Port {
                 (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
             }
             ApiReply::Json(status, text) => (status, "application/json", text, None),
-            ApiReply::Download { file_name, bytes } => {
-                let name = format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)?;
-                (StatusCode::OK, "application/octet-stream", bytes, Some((CONTENT_DISPOSITION, name)))
-            }
+            ApiReply::Download { file_name, bytes } => (
+                StatusCode::OK,
+                "application/octet-stream",
+                bytes,
+                Some((CONTENT_DISPOSITION, attachment(&file_name)?)),
+            ),
         };
         let mut bytes = Bytes::from(bytes);
         // Small responses bypass the budget, so other browsers cannot block them. The connection limit bounds them.
@@ -155,6 +162,10 @@ impl Port {
         response.headers_mut().extend(header);
         Ok(response.map(Either::Left))
     }
+}
+
+fn attachment(file_name: &str) -> Result<HeaderValue, ApiError> {
+    format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)
 }
 
 async fn acquire(permits: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {

@@ -1,5 +1,6 @@
 //! Serves pages of records, single records and downloads, and limits how many are read concurrently.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,12 +21,15 @@ use crate::engine::batch::contents::Contents;
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::http::Caller;
 use crate::http::router::Names;
+use crate::payload::Decoder;
 use crate::runtime::broker::Readable;
 use crate::runtime::futures::join_all;
 use crate::runtime::partition::published::{Availability, Published};
 
 /// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);
+/// How long a page waits for the schemas of its values.
+const REGISTRY_PATIENCE: Duration = Duration::from_secs(1);
 /// After a search, the next one waits this many times as long as it took. Searches back to back then take a fortieth of
 /// one core from producers, and a person who searches once does not wait at all.
 const SEARCH_PAUSE_FACTOR: u32 = 40;
@@ -37,8 +41,7 @@ const RECORD_CUT_BYTES: usize = 1 << 20;
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
-        let from = given.take("from", "newest, oldest, offset:N, time:MS, or the next field of a response")?;
-        let (from, partition, rows) = (from.unwrap_or(Start::Newest), given.partition()?, given.rows()?);
+        let (from, partition, rows) = (given.start()?, given.partition()?, given.rows()?);
         let operation = if rows.limit == 0 { Operation::Describe } else { Operation::Read };
         let is_search = !rows.search.is_empty();
         let mut page =
@@ -83,7 +86,7 @@ enum Field {
 /// The limits that all scans share.
 pub(super) struct Scans {
     permits: Semaphore,
-    max_decompressed_bytes: usize,
+    pub(super) max_decompressed_bytes: usize,
     next_search: Mutex<Instant>,
 }
 
@@ -96,7 +99,7 @@ impl Scans {
         }
     }
 
-    async fn permit(&self) -> Result<SemaphorePermit<'_>, ApiError> {
+    pub(super) async fn permit(&self) -> Result<SemaphorePermit<'_>, ApiError> {
         timeout(SCAN_TIME, self.permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
     }
 
@@ -142,7 +145,7 @@ pub(super) struct RecordPage {
     pub(super) scan: Scanned,
     pub(super) next: Option<String>,
     /// The offsets that the scan did not reach.
-    #[serde(skip)]
+    #[serde(rename = "offsets_left")]
     pub(super) unread: i64,
 }
 
@@ -184,17 +187,26 @@ impl Console {
         rows: Rows,
         caller: &Caller,
     ) -> Result<(RecordPage, Duration), ApiError> {
-        let direction =
-            if matches!(from, Start::Newest | Start::Before(_)) { Direction::Backward } else { Direction::Forward };
         let mut cursors = Vec::new();
         for (index, log) in logs {
-            let view = log.published;
-            let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
-            let at = self.start_offset(from, *index, log).await?.max(view.log_start);
-            let left = if direction == Direction::Forward { at..end } else { view.log_start..at.min(end) };
-            cursors.push(Cursor::new(*index, log.clone(), left));
+            cursors.push(Cursor::new(*index, log.clone(), self.offsets_in_view(from, &rows, *index, log).await?));
         }
-        self.read_page(cursors, direction, rows, caller).await
+        self.read_page(cursors, direction(from), rows, caller).await
+    }
+
+    /// Returns the offsets that a view covers if it is read to its end.
+    pub(super) async fn offsets_in_view(
+        &self,
+        from: &Start,
+        rows: &Rows,
+        index: i32,
+        log: &Readable,
+    ) -> Result<Range<Offset>, Refusal> {
+        let view = log.published;
+        let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
+        let end = rows.until.map_or(end, |until| end.min(until));
+        let at = self.start_offset(from, index, log).await?.max(view.log_start);
+        Ok(if direction(from) == Direction::Forward { at..end } else { view.log_start..at.min(end) })
     }
 
     async fn ends_only(&self, parts: &[(i32, PartitionId)]) -> RecordPage {
@@ -265,10 +277,13 @@ impl Console {
         let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log)).collect()).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
         let _permit = self.scans.permit().await?;
+        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let began = Instant::now();
-            let (items, scan) =
-                Scan::new(broker, direction, &rows, scans.max_decompressed_bytes).run(&mut cursors, began + SCAN_TIME);
+            let scan =
+                Scan::new(broker, direction, &rows, scans.max_decompressed_bytes, &mut decoder, began + SCAN_TIME);
+            let (items, scan) = scan.run(&mut cursors);
+            let began = began + decoder.waited();
             let page = RecordPage {
                 partitions: cursors.iter().map(|cursor| Bounds::of(cursor.index, &cursor.log.published)).collect(),
                 transactions: outcomes::find(broker, &cursors, &open, &items, began + SCAN_TIME)?,
@@ -293,7 +308,7 @@ impl Console {
             bounds: Option<&'a Bounds>,
         }
         let cursor = Cursor::new(at.partition, self.log_holding(&at).await?, at.offset..at.offset + 1);
-        let rows = Rows { limit: 1, search: String::new(), only_committed: false, cut: RECORD_CUT_BYTES };
+        let rows = Rows::unfiltered(1, RECORD_CUT_BYTES);
         let (page, _) = self.read_page(vec![cursor], Direction::Forward, rows, caller).await?;
         let item = match page.items.first() {
             Some(item) => item,
@@ -340,6 +355,10 @@ impl Console {
             Ok(log)
         }
     }
+}
+
+fn direction(from: &Start) -> Direction {
+    if matches!(from, Start::Newest | Start::Before(_)) { Direction::Backward } else { Direction::Forward }
 }
 
 fn no_record() -> ApiError {

@@ -12,17 +12,33 @@ use serde::de::DeserializeOwned;
 
 use super::parameters::Parameters;
 use super::{
-    ApiError, ApiResult, Console, access, broker, groups, live, records, send, topic_changes, topics, transactions,
+    ApiError, ApiResult, Console, access, broker, export, group_changes, groups, live, quotas, records, send,
+    topic_changes, topics, transactions,
 };
 use crate::http::Caller;
 use crate::http::query::decoded;
 use crate::http::router::{self, Names, Pending, Route};
 use crate::http::v1::Requester;
 
-const READS: &[&[ReadRoute]] =
-    &[broker::READS, topics::READS, records::READS, live::READS, groups::READS, transactions::READS, access::READS];
-const CHANGES: &[&[ChangeRoute]] =
-    &[topic_changes::CHANGES, send::CHANGES, transactions::CHANGES, groups::CHANGES, access::CHANGES];
+const READS: &[&[ReadRoute]] = &[
+    broker::READS,
+    topics::READS,
+    records::READS,
+    export::READS,
+    live::READS,
+    groups::READS,
+    transactions::READS,
+    access::READS,
+    quotas::READS,
+];
+const CHANGES: &[&[ChangeRoute]] = &[
+    topic_changes::CHANGES,
+    send::CHANGES,
+    transactions::CHANGES,
+    group_changes::CHANGES,
+    access::CHANGES,
+    quotas::CHANGES,
+];
 
 /// The maximum length of each field of an audit line.
 const AUDITED_CHARS: usize = 1_024;

@@ -9,13 +9,14 @@ use std::ops::Range;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::items::{Item, Search};
+use super::items::Item;
 use super::parameters::Rows;
 use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
 use crate::engine::log::outline::BatchHead;
 use crate::engine::partition::Aborted;
 use crate::engine::{Offset, Refusal};
+use crate::payload::{Decoder, Search};
 use crate::runtime::broker::{Broker, Readable};
 
 const MAX_OFFSETS: i64 = 5_000;
@@ -24,6 +25,8 @@ const MAX_BATCH_BYTES: usize = 8 << 20;
 const MAX_ROW_BYTES: usize = 4 << 20;
 /// Batch headers that are read at a time.
 const HEADS: u8 = 128;
+/// Within a batch, the time is looked up after this many records.
+const DEADLINE_EVERY: usize = 16;
 const MAX_REACH: i64 = 1 << 40;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,6 +138,9 @@ pub(super) struct Scan<'a> {
     direction: Direction,
     options: &'a Rows,
     search: Search,
+    decoder: &'a mut Decoder,
+    /// When the scan must end, not counting the waits for a schema registry.
+    deadline: Instant,
     max_decompressed_bytes: usize,
     decompressed_bytes: usize,
     row_bytes: usize,
@@ -160,6 +166,8 @@ impl<'a> Scan<'a> {
         direction: Direction,
         options: &'a Rows,
         max_decompressed_bytes: usize,
+        decoder: &'a mut Decoder,
+        deadline: Instant,
     ) -> Self {
         let (search, items, scanned) = (Search::new(&options.search), Vec::new(), Scanned::default());
         Self {
@@ -167,6 +175,8 @@ impl<'a> Scan<'a> {
             direction,
             options,
             search,
+            decoder,
+            deadline,
             max_decompressed_bytes,
             decompressed_bytes: 0,
             row_bytes: 0,
@@ -175,7 +185,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    pub(super) fn run(mut self, cursors: &mut [Cursor], deadline: Instant) -> (Vec<Item>, Scanned) {
+    pub(super) fn run(mut self, cursors: &mut [Cursor]) -> (Vec<Item>, Scanned) {
         self.scanned.ended_by = loop {
             let going = cursors.iter_mut().filter(|cursor| !cursor.left.is_empty() && !cursor.has_failed);
             let Some(cursor) = going.min_by_key(|cursor| cursor.sort_key(self.direction)) else { break EndedBy::End };
@@ -183,7 +193,7 @@ impl<'a> Scan<'a> {
                 break EndedBy::Limit;
             } else if self.scanned.offsets >= MAX_OFFSETS {
                 break EndedBy::Offsets;
-            } else if Instant::now() >= deadline {
+            } else if self.is_late() {
                 break EndedBy::Time;
             }
             match self.step(cursor) {
@@ -198,17 +208,23 @@ impl<'a> Scan<'a> {
         (self.items, self.scanned)
     }
 
+    fn is_late(&self) -> bool {
+        Instant::now() >= self.deadline + self.decoder.waited()
+    }
+
     /// Takes the cursor's next row, or skips the offsets before it.
     fn step(&mut self, cursor: &mut Cursor) -> Result<(), Stop> {
         let Some(head) = cursor.heads.front().copied() else { return self.read_heads(cursor) };
         let batch = head.header.base_offset..head.header.next_offset();
         let mut passed = self.direction.first(&overlap(&batch, &cursor.left), MAX_OFFSETS - self.scanned.offsets);
         let is_aborted = head.is_among(&cursor.aborted);
+        let is_wanted = self.options.producer.is_none_or(|id| id == head.header.producer_id);
         if head.header.is_control() {
-            let visible = head.marker.filter(|_| !self.options.only_committed && self.options.search.is_empty());
+            let visible =
+                head.marker.filter(|_| is_wanted && !self.options.only_committed && self.options.search.is_empty());
             self.items.extend(visible.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
             self.scanned.markers += 1;
-        } else if !(is_aborted && self.options.only_committed) {
+        } else if is_wanted && !(is_aborted && self.options.only_committed) {
             if overlap(&passed, &cursor.decoded).is_empty() {
                 self.decode(cursor, &head, &passed)?;
             }
@@ -285,20 +301,17 @@ impl<'a> Scan<'a> {
         if self.direction == Direction::Backward {
             records.reverse();
         }
-        for record in &records {
-            if self.items.len() + cursor.rows.len() >= self.options.limit {
+        for (at, record) in records.iter().enumerate() {
+            let is_full = self.items.len() + cursor.rows.len() >= self.options.limit;
+            // Decoding can take much longer than reading.
+            if is_full || at > 0 && at % DEADLINE_EVERY == 0 && self.is_late() {
                 cursor.decoded = self.direction.before(range, record.offset);
                 break;
             }
-            if self.search.matches(record) {
-                self.row_bytes += Item::bytes_of(record, self.options.cut);
-                cursor.rows.push_back(Item::record(
-                    cursor.index,
-                    &head.header,
-                    record,
-                    self.options.cut,
-                    &mut self.search,
-                ));
+            let (shown, cut) = (self.decoder.show(record), self.options.cut);
+            if self.search.matches(&shown) {
+                self.row_bytes += Item::bytes_of(&shown, cut);
+                cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));
             }
         }
         Ok(())

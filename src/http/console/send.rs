@@ -22,6 +22,7 @@ use crate::engine::partition::TxnProtocol;
 use crate::engine::{Outcome, TransactionalId};
 use crate::http::Caller;
 use crate::http::rights::{self, CLIENT_ID, id_prefix, ids_of};
+use crate::http::router::Pending;
 
 const TIMEOUT_MS: i32 = 60_000;
 const PIPE_BYTES: usize = 64 << 10;
@@ -75,6 +76,8 @@ struct Payload(Vec<u8>);
 struct WrittenPayload {
     #[serde(rename = "size")]
     _size: Option<usize>,
+    #[serde(rename = "schema")]
+    _schema: Option<serde::de::IgnoredAny>,
     text: Option<String>,
     base64: Option<String>,
     #[serde(default)]
@@ -96,10 +99,19 @@ impl TryFrom<WrittenPayload> for Payload {
 
 impl Console {
     async fn send(&self, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
+        let (stream, serving) = self.connect_as(caller)?;
+        tokio::join!(Box::pin(self.produce(stream, topic, new, caller)), serving).0
+    }
+
+    /// Returns the client's end of a connection, and the work that serves it until that end is dropped.
+    pub(super) fn connect_as(&self, caller: &Caller) -> Result<(DuplexStream, Pending<'_, ()>), ApiError> {
         let (listener, _) = self.ops.bound.first().ok_or_else(|| ApiError::conflict("The broker has no listener."))?;
         let (client, server) = tokio::io::duplex(PIPE_BYTES);
-        let serving = self.network.serve_local(server, caller.address, listener.clone(), caller.acting_as());
-        tokio::join!(Box::pin(self.produce(client, topic, new, caller)), Box::pin(serving)).0
+        Ok((client, Box::pin(self.network.serve_local(server, caller.address, listener.clone(), caller.acting_as()))))
+    }
+
+    pub(super) fn transaction_timeout_ms(&self) -> i32 {
+        TIMEOUT_MS.min(self.ops.max_timeout_ms())
     }
 
     async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
@@ -109,14 +121,13 @@ impl Console {
         let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
-        let (part, cluster) =
-            (PartitionName::new(topic, index), Cluster::over(stream, CLIENT_ID, REQUEST_TIMEOUT).await?);
+        let (part, cluster) = (PartitionName::new(topic, index), client(stream).await?);
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
             return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
         };
         let _sending = self.sending.lock().await;
-        let (id, timeout_ms) = (self.free_id(caller).await?, TIMEOUT_MS.min(self.ops.max_timeout_ms()));
+        let (id, timeout_ms) = (self.free_id(caller).await?, self.transaction_timeout_ms());
         let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
         let sent = producer.send(&part, vec![record]).await;
         let state = match ending {
@@ -175,6 +186,10 @@ impl Console {
         });
         free.ok_or_else(|| ApiError::conflict(all_open))
     }
+}
+
+pub(super) async fn client(stream: DuplexStream) -> Result<Cluster, ClientError> {
+    Cluster::over(stream, CLIENT_ID, REQUEST_TIMEOUT).await
 }
 
 /// An application may use the same id. The console must neither fence it nor commit its transaction.

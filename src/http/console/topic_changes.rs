@@ -25,10 +25,13 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         change(Audit::new("delete topic", topic), caller.needs_on_topic(Delete, topic), console.delete_topic(topic))
     }),
     on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
-        let settings: SortedMap<String, String> = sent.json()?;
-        let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let audit = Audit::new("change settings", topic).details(&written.join(", "));
-        change(audit, caller.needs_on_topic(AlterConfigs, topic), console.configure(topic, settings))
+        let settings: Settings = sent.json()?;
+        let audit = Audit::new("change settings", topic).details(&written(&settings));
+        change(
+            audit,
+            caller.needs_on_topic(AlterConfigs, topic),
+            console.configure(ResourceKind::TOPIC, topic, settings),
+        )
     }),
     on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
         let PartitionCount { count } = sent.json()?;
@@ -41,12 +44,21 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
     }),
 ];
 
+/// Values as people write them. An empty one stands for the default.
+pub(super) type Settings = SortedMap<String, String>;
+
+pub(super) fn written(settings: &Settings) -> String {
+    settings.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(", ")
+}
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NewTopic {
     name: String,
     partitions: Option<i32>,
     retention: Option<String>,
+    #[serde(default)]
+    settings: Settings,
 }
 
 #[derive(Deserialize)]
@@ -57,8 +69,12 @@ struct PartitionCount {
 
 impl Console {
     async fn create_topic(&self, new: NewTopic) -> ApiResult {
-        let retention = setting_value("retention.ms", new.retention.as_deref().unwrap_or_default())?;
-        let configs = retention.map(|ms| ("retention.ms".to_owned(), Some(ms))).into_iter().collect();
+        let mut configs = Vec::new();
+        for (key, written) in
+            new.retention.map(|time| ("retention.ms".to_owned(), time)).into_iter().chain(new.settings)
+        {
+            configs.extend(setting_value(&key, &written)?.map(|value| (key, Some(value))));
+        }
         let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
         for (_, created) in self.broker.create_topics(vec![spec]).await? {
             created.map_err(|(refusal, message)| CatalogError { refusal, message })?;
@@ -74,14 +90,13 @@ impl Console {
         self.done()
     }
 
-    async fn configure(&self, name: &str, settings: SortedMap<String, String>) -> ApiResult {
+    pub(super) async fn configure(&self, kind: i8, name: &str, settings: Settings) -> ApiResult {
         let mut keys = Vec::new();
         for (key, written) in settings {
             let value = setting_value(&key, &written)?;
             keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
         }
-        let change =
-            ChangeConfigs { kind: ResourceKind::TOPIC, name: name.into(), change: catalog::Change::Keys(keys) };
+        let change = ChangeConfigs { kind, name: name.into(), change: catalog::Change::Keys(keys) };
         self.broker.change_configs(vec![change], false).await?.pop().transpose()?;
         self.done()
     }
@@ -132,7 +147,7 @@ fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
     Ok(Some(number.to_string()))
 }
 
-fn size_bytes(lowercase: &str) -> Option<i64> {
+pub(super) fn size_bytes(lowercase: &str) -> Option<i64> {
     let (number, unit) = lowercase.split_at(lowercase.find(char::is_alphabetic).unwrap_or(lowercase.len()));
     let units = [("", "b"), ("kib", "kb"), ("mib", "mb"), ("gib", "gb"), ("tib", "tb")];
     let (power, (binary, _)) = (0..).zip(units).find(|(_, (binary, decimal))| unit == *binary || unit == *decimal)?;

@@ -20,6 +20,7 @@ use crate::http::Caller;
 use crate::http::admin::gauges::{held_ms, holds_back};
 use crate::http::v1::{MAX_LIMIT, Page};
 use crate::runtime::broker::Readable;
+use crate::runtime::compaction::status::Phase;
 use crate::runtime::log_ends::LogEnds;
 use crate::runtime::partition::published::Availability;
 
@@ -75,6 +76,10 @@ struct TopicJson {
     groups: usize,
     held: Option<BlockedTotals>,
     damaged: usize,
+    /// Whether DeleteRecords would be accepted.
+    may_purge: bool,
+    /// `None` unless the topic is compacted.
+    compaction: Option<CompactionJson>,
     settings: Vec<Setting>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
@@ -87,6 +92,7 @@ impl TopicJson {
         if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
             (self.records, self.aborted_records, self.markers) = (None, None, None);
             self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
+            self.compaction = self.compaction.filter(|_| self.size_bytes.is_some());
         }
         if !caller.may(Operation::DescribeConfigs, ResourceType::Topic, &self.name) {
             self.settings.clear();
@@ -100,6 +106,19 @@ struct BlockedTotals {
     partitions: usize,
     records: i64,
     held_ms: i64,
+}
+
+/// The sums over a topic's partitions, as the cleaner last saw them.
+#[derive(Serialize)]
+struct CompactionJson {
+    /// That of the partition which needs attention most, or `unchecked`.
+    state: &'static str,
+    /// The partitions that are due, running or failed.
+    partitions_left: usize,
+    dirty_bytes: u64,
+    read_bytes: u64,
+    last_pass_unix_ms: Option<i64>,
+    freed_bytes: u64,
 }
 
 #[derive(Serialize)]
@@ -200,7 +219,7 @@ impl Console {
         Ok(groups)
     }
 
-    fn describe_topic(&self, topic: &Topic, stats: &mut TopicStats) -> TopicJson {
+    fn describe_topic(&self, topic: &Arc<Topic>, stats: &mut TopicStats) -> TopicJson {
         let (mut size_bytes, mut damaged, mut held, mut newest_unix_ms) = (0, 0, None::<BlockedTotals>, None);
         let mut counts = Vec::new();
         for part in &topic.parts {
@@ -250,8 +269,32 @@ impl Console {
             groups: stats.groups.get(&topic.name).copied().unwrap_or(0),
             held,
             damaged,
+            may_purge: self.broker.may_delete_records(topic).is_ok(),
+            compaction: self.broker.settings_of(topic).cleanup.compacts().then(|| self.compaction(topic)),
             settings: self.settings(topic),
             denied: Vec::new(),
+        }
+    }
+
+    fn compaction(&self, topic: &Topic) -> CompactionJson {
+        let all: Vec<_> = topic.parts.iter().filter_map(|part| self.broker.router().compaction.of(*part)).collect();
+        CompactionJson {
+            state: match all.iter().map(|status| status.phase).max() {
+                None => "unchecked",
+                Some(Phase::Waiting) => "waiting",
+                Some(Phase::Due) => "due",
+                Some(Phase::Running) => "running",
+                Some(Phase::Failed) => "failed",
+            },
+            partitions_left: all.iter().filter(|status| status.phase != Phase::Waiting).count(),
+            dirty_bytes: all.iter().map(|status| status.dirty_bytes).sum(),
+            read_bytes: all
+                .iter()
+                .filter(|status| status.phase == Phase::Running)
+                .map(|status| status.read_bytes)
+                .sum(),
+            last_pass_unix_ms: all.iter().filter_map(|status| status.finished_wall_ms).max(),
+            freed_bytes: all.iter().map(|status| status.freed_bytes).sum(),
         }
     }
 

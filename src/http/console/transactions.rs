@@ -22,6 +22,8 @@ use crate::runtime::messages::MarkerStatus;
 
 /// The maximum number of earlier transactions, and of fencings, on the page of one id.
 const EARLIER: usize = 20;
+/// How many partitions of a transaction its timeline shows.
+const TIMELINE_PARTS: usize = 64;
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/transactions", |console, caller, _, given| {
@@ -31,6 +33,10 @@ pub(super) const READS: &[ReadRoute] = &[
     get("/v1/transactions/{id}", |console, caller, [id, ..], _| {
         let allowed = caller.needs(Operation::Describe, ResourceType::TransactionalId, id);
         read(allowed, console.get_transaction(id.clone(), caller))
+    }),
+    get("/v1/transaction-of-record", |console, caller, _, given| {
+        let record = given.record()?;
+        read(FILTERED, async move { console.reply(console.ops.whole_transaction(record, caller).await?) })
     }),
     get("/v1/partitions/blocked", |console, caller, _, _| {
         read(FILTERED, async move { console.reply(console.ops.blocked(caller).await?) })
@@ -147,6 +153,7 @@ impl Console {
         });
         timelines.iter_mut().for_each(|timeline| redact(timeline, caller, &catalog));
         let is_kept = timelines.first().is_some_and(|newest| Some(newest.began_wall_ms) == started);
+        timelines.iter_mut().for_each(|timeline| timeline.parts.truncate(TIMELINE_PARTS));
         let mut moments = if is_kept { moments(&timelines.remove(0), &catalog, caller) } else { Vec::new() };
         if let Some(decision) = moments.iter().position(|entry| is_open && matches!(entry.kind, Kind::Decided { .. })) {
             moments.truncate(decision);
@@ -159,7 +166,7 @@ impl Console {
             transaction,
             moments,
             holds,
-            history: timelines.iter().filter_map(earlier).take(EARLIER).collect(),
+            history: timelines.iter().filter_map(|timeline| earlier(timeline, &catalog)).take(EARLIER).collect(),
             history_since_unix_ms: forgotten.unwrap_or(self.ops.started_wall_ms),
             fencings: self.fencings(Some(&id)).iter().take(EARLIER).map(fencing).collect(),
         })
@@ -248,8 +255,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
         all.extend((entry.records > 0).then_some((entry.wrote_us, records, Some(entry.part))));
     }
     for entry in &timeline.groups {
-        // The history does not keep which topics these offsets belong to.
-        let offsets = caller.is_unrestricted().then_some(entry.offsets);
+        let offsets = caller.is_unrestricted().then_some(entry.offsets.len());
         all.push((entry.at_us, Kind::Group { group_id: entry.group.to_string(), offsets }, None));
     }
     if let Some(end) = timeline.requested {
@@ -283,7 +289,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
         .collect()
 }
 
-fn earlier(timeline: &Timeline) -> Option<Value> {
+fn earlier(timeline: &Timeline, catalog: &Catalog) -> Option<Value> {
     let (decided, over) = (timeline.decided?, timeline.finished_us?);
     let requested = timeline.requested.unwrap_or(decided).at_us;
     let (sealed, flushed) =
@@ -291,6 +297,10 @@ fn earlier(timeline: &Timeline) -> Option<Value> {
     let ms = |us: i64| Duration::from_micros(us.max(0).unsigned_abs()).div_duration_f64(Duration::from_millis(1));
     Some(json!({
         "began_unix_ms": timeline.began_wall_ms,
+        "record": timeline.parts.iter().find(|entry| entry.records > 0).and_then(|entry| {
+            let TopicPartition { topic, partition } = named(catalog, entry.part)?;
+            Some(json!({ "topic": topic, "partition": partition, "offset": entry.offsets.start }))
+        }),
         "outcome": outcome_name(decided.outcome),
         "cause": cause_name(decided.cause),
         "open_ms": decided.at_us / 1_000,

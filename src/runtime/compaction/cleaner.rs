@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::pace::Pace;
+use super::status::{Phase, Status};
 use super::{Job, JobStep};
 use crate::clock::Clock;
 use crate::config::Config;
@@ -102,6 +103,7 @@ impl Cleaner {
                 Ok(is_complete) => {
                     has_worked |= is_complete;
                     self.failed.remove(&candidate.part);
+                    self.router.compaction.update(candidate.part, &|status| Status { phase: Phase::Waiting, ..status });
                 }
                 Err(error) => self.record_failure(candidate.part, &candidate.name, &error),
             }
@@ -127,6 +129,7 @@ impl Cleaner {
                 self.failed.extend(retry.map(|retry| (part, retry)));
                 let (name, need) = (format!("{}-{index}", topic.name), self.need(part, &settings, now.wall_ms));
                 dirty_bytes = dirty_bytes.saturating_add(need.as_ref().map_or(0, |need| need.dirty_bytes));
+                need.iter().for_each(|need| self.report_need(part, need, retry.is_some()));
                 match need.map(|need| Need { wants_roll: need.wants_roll && may_roll, ..need }) {
                     _ if retry.is_some_and(|retry| now.mono_ms < retry.at_mono_ms) => {}
                     Ok(need) if need.is_due || need.wants_roll => {
@@ -137,9 +140,19 @@ impl Cleaner {
                 }
             }
         }
+        self.router.compaction.keep_only(&self.compacted);
         self.router.metrics().set_dirty_bytes(dirty_bytes);
         self.router.metrics().set_uncleanable_partitions(self.failed.len());
         candidates
+    }
+
+    fn report_need(&self, part: PartitionId, need: &Need, has_failed: bool) {
+        let phase = match (need.is_due, has_failed) {
+            (false, _) => Phase::Waiting,
+            (true, false) => Phase::Due,
+            (true, true) => Phase::Failed,
+        };
+        self.router.compaction.update(part, &|status| Status { phase, dirty_bytes: need.dirty_bytes, ..status });
     }
 
     fn need(&self, part: PartitionId, settings: &Compaction, now_ms: i64) -> Result<Need, StoreError> {
@@ -184,6 +197,7 @@ impl Cleaner {
                 Ok(JobStep::Read(bytes)) => {
                     router.metrics().compaction_read(bytes);
                     read_bytes = bytes.saturating_add(read_bytes);
+                    router.compaction.update(part, &|status| Status { phase: Phase::Running, read_bytes, ..status });
                     router.metrics().set_compaction_delay(self.clock.now().mono_ms.saturating_sub(pace.began_mono_ms));
                     pace.count(bytes, &|| self.appended(), self.clock.now().mono_ms);
                     self.rest(pace, self.clock.exact().saturating_sub(step_began))?;
@@ -206,6 +220,9 @@ impl Cleaner {
             self.sleeper.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
         }
         router.metrics().compaction_finished();
+        let (finished_wall_ms, freed_bytes) =
+            (Some(self.clock.now().wall_ms), u64::saturating_sub(bytes_before, bytes_after));
+        router.compaction.update(part, &|status| Status { finished_wall_ms, freed_bytes, ..status });
         let (dir, took) = (&candidate.name, self.clock.exact().saturating_sub(began));
         tracing::info!(part = part.0, %dir, read_bytes, bytes_before, bytes_after, ?took, "log compacted");
         Ok(Ok(true))
@@ -240,6 +257,7 @@ impl Cleaner {
         let doubled = |retry: &Retry| retry.pause_ms.saturating_mul(2).min(MAX_RETRY_MS);
         let pause_ms = self.failed.get(&part).map_or(FIRST_RETRY_MS, doubled);
         self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
+        self.router.compaction.update(part, &|status| Status { phase: Phase::Failed, ..status });
         let what = "a partition cannot be compacted; it is served as before";
         tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
     }

@@ -5,6 +5,7 @@
 
 pub mod cleaner;
 mod pace;
+pub mod status;
 
 use std::fmt;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

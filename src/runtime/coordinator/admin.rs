@@ -283,15 +283,17 @@ impl Coordinator {
                 let owners = producers.iter().filter_map(|producer| self.state.owner_of(*producer).cloned());
                 self.describe_txns(&owners.collect::<Vec<_>>())
             }
-            StateQuery::Offsets(from) => {
-                Reply::VisibleOffsets(self.state.visible_offsets(from.as_ref(), OFFSETS_PER_QUERY))
-            }
+            StateQuery::Offsets(from) => Reply::VisibleOffsets(self.state.visible_offsets(
+                from.as_ref(),
+                OFFSETS_PER_QUERY,
+                &self.settings.groups,
+            )),
             StateQuery::Reads(from) => Reply::Reads(self.state.group_topics(from.as_ref(), GROUPS_PER_QUERY)),
             StateQuery::Groups(ids) => self.describe_groups(ids),
             StateQuery::ConsumerGroups(ids) => {
                 Reply::ConsumerGroups(ids.iter().map(|id| self.state.describe_consumer_group(id)).collect())
             }
-            StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, now)),
+            StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, &self.settings.groups, now)),
             StateQuery::AllGroups => self.list_groups(),
             StateQuery::GroupConfigs(id, keys) => {
                 Reply::Configs(self.state.group_configs(id).describe(keys, &self.settings.groups))
@@ -332,12 +334,15 @@ impl Coordinator {
             }
         }
         gauges.state_bytes = StateKind::ALL.map(|kind| count(self.state.state_bytes(kind)));
+        gauges.owed_letters = self.state.owed_letters().unsigned_abs();
         gauges.pending_offsets = count(self.state.pending_offsets());
         for (_, group) in self.state.groups.iter() {
             let gauge = STATE_NAMES.iter().zip(gauges.groups.iter_mut()).find(|(name, _)| **name == group.state_name());
             if let Some((_, gauge)) = gauge {
                 *gauge = gauge.saturating_add(1);
             }
+            let types = crate::engine::group::GroupType::ALL.iter().zip(&mut gauges.group_types);
+            types.filter(|(kind, _)| **kind == group.group_type()).for_each(|(_, gauge)| *gauge += 1);
             gauges.members = gauges.members.saturating_add(count(group.member_count()));
         }
         gauges

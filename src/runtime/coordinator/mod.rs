@@ -123,6 +123,8 @@ pub struct Coordinator {
     completed: Vec<u64>,
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
+    /// The courier, while it waits for dead letters.
+    courier: Option<ReplyTo>,
     disk_full: Option<String>,
     /// Set during shutdown, when no request may be left waiting.
     stopping: bool,
@@ -223,6 +225,7 @@ impl Coordinator {
             completed: Vec::new(),
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
+            courier: None,
             disk_full: None,
             stopping: false,
             faults: None,
@@ -271,7 +274,8 @@ impl Coordinator {
             self.refuse_waiters(&mut turn);
         }
         let woken = self.state.wake_share_fetches(&self.settings.groups);
-        turn.held.extend(woken.into_iter().map(|to| Outgoing::Reply(to, Reply::Done)));
+        let courier = self.courier.take_if(|_| self.state.owes_letters());
+        turn.held.extend(woken.into_iter().chain(courier).map(|to| Outgoing::Reply(to, Reply::Done)));
         if self.state.is_sweeping() {
             self.next_upkeep_mono_ms = now.mono_ms;
         }

@@ -118,7 +118,7 @@ impl Coordinator {
             effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
         }
         if self.events.has_history() {
-            effects.emit(Event::Added { producer, addition: addition.clone(), offsets: 0 });
+            effects.emit(Event::Added { producer, addition: addition.clone(), offsets: Box::default() });
         }
         Ok(added)
     }
@@ -194,7 +194,8 @@ impl Coordinator {
         }
         if staged.is_ok() && self.events.has_history() {
             let addition = Addition::Group(group.clone());
-            effects.emit(Event::Added { producer: *producer, addition, offsets: offsets.len() });
+            let offsets = offsets.iter().map(|(part, position)| (*part, position.offset)).collect();
+            effects.emit(Event::Added { producer: *producer, addition, offsets });
         }
         effects.reply_result(to, staged);
     }

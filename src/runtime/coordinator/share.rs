@@ -4,9 +4,10 @@ use super::{Coordinator, Effects};
 use crate::engine::coordinator::offsets::OffsetKey;
 use crate::engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
 use crate::engine::group::share::Tally;
+use crate::engine::group::share::letters::Origin;
 use crate::engine::{Now, ReplyTo};
 use crate::runtime::events::Event;
-use crate::runtime::messages::{Reply, ShareCommand, ShareReply};
+use crate::runtime::messages::{Reply, ShareCommand, ShareDetails, ShareReply};
 
 impl Coordinator {
     pub(super) fn share(&mut self, to: ReplyTo, command: &ShareCommand, now: Now, effects: &mut Effects) {
@@ -37,24 +38,41 @@ impl Coordinator {
             ShareCommand::Disconnected(_) if self.stopping => {}
             ShareCommand::Disconnected(connection) => state.end_sessions_of(*connection, &mut turn),
             ShareCommand::Describe(id) => reply(ShareReply::Group(state.share_group(id).cloned())),
-            ShareCommand::Progress(id) => reply(ShareReply::Progress(state.share_progress(id))),
+            ShareCommand::Progress(id) => reply(ShareReply::Progress(state.share_progress(id, broker))),
             ShareCommand::SetStarts(id, starts) => effects.reply_result(to, state.set_start_offsets(id, starts, now)),
             ShareCommand::DeleteStarts(id, parts) => effects.reply_result(to, state.delete_start_offsets(id, parts)),
+            ShareCommand::Inspect(id) => match state.share_group(id).cloned() {
+                Ok(group) => {
+                    let (configs, windows) = (state.group_configs(id), state.window_views(id));
+                    let delivery_limit = configs.in_effect(broker).delivery_limit;
+                    reply(ShareReply::Inspected(ShareDetails { group, configs, delivery_limit, windows }));
+                }
+                Err(refusal) => effects.reply_result(to, Err(refusal)),
+            },
+            ShareCommand::AwaitLetters => self.courier = Some(to),
+            ShareCommand::NextLetters(after) => reply(ShareReply::Owed(state.next_owed(after.as_ref()))),
+            ShareCommand::Letters(key, report) => {
+                effects.reply_result(to, state.report_letters(key, report, &mut turn))
+            }
         }
-        self.report_shares(turn.effects, now, effects);
+        self.report_shares(turn.effects, effects);
     }
 
     pub(super) fn expire_locks(&mut self, key: &OffsetKey, now: Now, effects: &mut Effects) {
         let mut turn = ShareTurn { broker: &self.settings.groups, now, effects: ShareEffects::default() };
         self.state.expire_locks(key, &mut turn);
-        self.report_shares(turn.effects, now, effects);
+        self.report_shares(turn.effects, effects);
     }
 
-    fn report_shares(&self, ShareEffects { woken, tallies }: ShareEffects, now: Now, effects: &mut Effects) {
+    fn report_shares(&self, ShareEffects { woken, tallies, buried }: ShareEffects, effects: &mut Effects) {
         woken.into_iter().for_each(|to| effects.reply(to, Reply::Done));
-        for ((group, part), tally) in tallies.into_iter().filter(|(_, tally)| *tally != Tally::default()) {
+        for tally in tallies.into_iter().filter(|tally| *tally != Tally::default()) {
+            effects.emit(Event::DeliveriesEnded { tally });
+        }
+        for ((group, part), buried) in buried {
             if let Some((topic, partition)) = self.state.catalog().part(part) {
-                effects.emit(Event::DeliveriesEnded { group, topic: topic.name.clone(), partition, tally, now });
+                let origin = Origin { group, topic: topic.name.clone(), partition };
+                effects.emit(Event::GivenUp(Box::new((origin, buried))));
             }
         }
     }

@@ -8,9 +8,11 @@ use parking_lot::Mutex;
 
 use super::{Decision, Event};
 use crate::config::Durability;
+use crate::engine::coordinator::dead_letters::Buried;
+use crate::engine::group::share::DeadRun;
 use crate::engine::txn::end::{EndCause, MarkerState, PendingMarkers};
 use crate::engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
-use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, MarkerResult, Metrics, Phase};
+use crate::metrics::{EndReason, FencingReason, GivenUpFate, Invariant, MarkerError, MarkerResult, Metrics, Phase};
 use crate::runtime::messages::MarkerStatus;
 
 /// The timers of the decisions with pending markers, by decision id. Only the coordinator's events take the lock, so it
@@ -61,7 +63,12 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::MarkerReported { part, result, pending: Some(pending), .. } => {
             count_marker(metrics, pending, part, result)
         }
-        Event::DeliveriesEnded { tally, .. } => metrics.deliveries_ended(tally),
+        Event::DeliveriesEnded { tally } => metrics.deliveries_ended(tally),
+        Event::GivenUp(ref given_up) => {
+            let Buried { runs, dropped } = &given_up.1;
+            let fate = if dropped.is_some() { GivenUpFate::Dropped } else { GivenUpFate::DeadLetter };
+            metrics.records_given_up(fate, DeadRun::records(runs).unsigned_abs());
+        }
         Event::Completed { decision_id, now } => {
             if let Some(timer) = timers.lock().get_mut(&decision_id) {
                 timer.complete(metrics, now);

@@ -18,7 +18,7 @@ use crate::engine::batch::Header;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::end::EndCause;
 use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{Outcome, PartitionId, Producer, TransactionalId};
+use crate::engine::{Offset, Outcome, PartitionId, Producer, TransactionalId};
 use crate::metrics::{FencingReason, PreviousClient};
 use crate::runtime::events::{Decision, Event};
 use crate::runtime::fencing::Fencing;
@@ -101,7 +101,7 @@ impl History {
                 self.report(Report::Begun { number, id: id.clone(), producer, wall_ms: now.wall_ms })
             }
             Event::FoundOpen { id, producer, ongoing } => self.found_open(id, producer, ongoing),
-            Event::Added { producer, ref addition, offsets } => self.added(producer.id, addition, offsets),
+            Event::Added { producer, ref addition, ref offsets } => self.added(producer.id, addition, offsets),
             Event::BatchesAppended { part, batches } => self.wrote(part, batches),
             Event::EndRequested { number, outcome, cause } => {
                 self.report(Report::EndRequested { number, outcome, cause })
@@ -139,14 +139,14 @@ impl History {
         let began_us = self.now_us().saturating_sub(age_ms.saturating_mul(1_000));
         let mut timeline = Timeline::new(id.clone(), producer, open.started_wall_ms, began_us);
         open.parts.iter().for_each(|part| timeline.add_part(*part, 0));
-        self.current().insert(open.number, Timeline { records: None, ..timeline }, self.max_bytes);
+        self.current().insert(open.number, Timeline { records: None, is_whole: false, ..timeline }, self.max_bytes);
     }
 
-    fn added(&self, producer_id: i64, addition: &Addition, offsets: usize) {
+    fn added(&self, producer_id: i64, addition: &Addition, offsets: &[(PartitionId, Offset)]) {
         match addition {
             Addition::Parts(parts) => self.report(Report::Partitions { producer_id, parts: Arc::clone(parts) }),
             Addition::Group(group) => {
-                self.report(Report::Group { producer_id, group: group.clone(), offsets });
+                self.report(Report::Group { producer_id, group: group.clone(), offsets: offsets.into() });
             }
         }
     }
@@ -164,7 +164,7 @@ impl History {
     #[inline(always)]
     fn report(&self, report: Report) {
         let limit = if matches!(&report, Report::Begun { id, .. } if id.as_str().len() > LONG_NAME_BYTES)
-            || matches!(&report, Report::Group { group, .. } if group.as_str().len() > LONG_NAME_BYTES)
+            || matches!(&report, Report::Group { group, offsets, .. } if group.as_str().len() + size_of_val(&**offsets) > LONG_NAME_BYTES)
             || matches!(&report, Report::Partitions { parts, .. } if parts.len() * size_of::<PartitionId>() > LONG_NAME_BYTES)
         {
             0

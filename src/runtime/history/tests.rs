@@ -5,7 +5,7 @@ fn begin(history: &History, number: u64, id: &str) {
     let producer = Producer { id: number.cast_signed(), epoch: 0 };
     history.record(&Event::Begun { number, id: id.into(), producer, now: Now::default() });
     let addition = Addition::of_parts([PartitionId(1), PartitionId(2)]);
-    history.record(&Event::Added { producer, addition, offsets: 0 });
+    history.record(&Event::Added { producer, addition, offsets: Box::default() });
 }
 
 fn commit(history: &History, number: u64) {

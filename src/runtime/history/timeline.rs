@@ -6,8 +6,9 @@ use crate::engine::txn::end::EndCause;
 use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
 use crate::runtime::messages::MarkerStatus;
 
-/// How many partitions, and how many groups, of one transaction are recorded individually.
-const MAX_DETAILED: usize = 64;
+/// How many partitions, and how many offsets of a group, are recorded for one transaction.
+const MAX_PARTS: usize = 2_048;
+const MAX_GROUPS: usize = 64;
 
 /// One transaction from its beginning to its last marker.
 #[derive(Debug, Clone)]
@@ -19,9 +20,10 @@ pub struct Timeline {
     pub(super) began_mono_us: i64,
     /// The record count over all partitions, or `None` if the transaction began before startup.
     pub records: Option<i64>,
-    /// The first [`MAX_DETAILED`] partitions.
+    /// Whether `parts` and `groups` have all that it has done.
+    pub is_whole: bool,
+    /// Sorted by partition.
     pub parts: Vec<InPartition>,
-    /// The first [`MAX_DETAILED`] groups.
     pub groups: Vec<InGroup>,
     /// The last request to end the transaction.
     pub requested: Option<TimedEnd>,
@@ -65,8 +67,8 @@ pub struct InGroup {
     pub group: GroupId,
     /// When the group was added, or last received offsets.
     pub at_us: i64,
-    /// The largest number of offsets in one request.
-    pub offsets: usize,
+    /// The last offset that was staged for each partition, sorted by partition.
+    pub offsets: Vec<(PartitionId, Offset)>,
 }
 
 impl Timeline {
@@ -77,6 +79,7 @@ impl Timeline {
             began_wall_ms,
             began_mono_us,
             records: Some(0),
+            is_whole: true,
             parts: Vec::new(),
             groups: Vec::new(),
             requested: None,
@@ -90,38 +93,55 @@ impl Timeline {
 
     /// Returns the memory used, including names, because clients choose their length.
     pub(super) fn bytes(&self) -> usize {
-        let names: usize = self.groups.iter().map(|entry| entry.group.as_str().len()).sum();
+        let names: usize = self
+            .groups
+            .iter()
+            .map(|entry| entry.group.as_str().len() + entry.offsets.capacity() * size_of::<(PartitionId, Offset)>())
+            .sum();
         let lists = self.parts.capacity() * size_of::<InPartition>() + self.groups.capacity() * size_of::<InGroup>();
         size_of::<Self>() + self.id.as_str().len() + names + lists
     }
 
     pub(super) fn part(&mut self, part: PartitionId) -> Option<&mut InPartition> {
-        self.parts.iter_mut().find(|entry| entry.part == part)
+        let at = self.parts.binary_search_by_key(&part, |entry| entry.part).ok()?;
+        self.parts.get_mut(at)
     }
 
     pub(super) fn add_part(&mut self, part: PartitionId, added_us: i64) {
-        if self.parts.len() < MAX_DETAILED && self.part(part).is_none() {
-            if self.parts.len() == self.parts.capacity() {
-                self.parts.reserve_exact(2);
+        match self.parts.binary_search_by_key(&part, |entry| entry.part) {
+            Ok(_) => {}
+            Err(_) if self.parts.len() >= MAX_PARTS => self.is_whole = false,
+            Err(at) => {
+                let entry = InPartition {
+                    part,
+                    added_us,
+                    records: 0,
+                    offsets: 0..0,
+                    wrote_us: 0,
+                    sealed_us: None,
+                    marker: None,
+                };
+                insert(&mut self.parts, at, entry);
             }
-            self.parts.push(InPartition {
-                part,
-                added_us,
-                records: 0,
-                offsets: 0..0,
-                wrote_us: 0,
-                sealed_us: None,
-                marker: None,
-            });
         }
     }
 
-    pub(super) fn add_group(&mut self, group: &GroupId, offsets: usize, at_us: i64) {
-        if let Some(known) = self.groups.iter_mut().find(|entry| entry.group == *group) {
-            (known.at_us, known.offsets) = (at_us, known.offsets.max(offsets));
-        } else if self.groups.len() < MAX_DETAILED {
+    pub(super) fn add_group(&mut self, group: &GroupId, offsets: &[(PartitionId, Offset)], at_us: i64) {
+        if self.groups.len() < MAX_GROUPS && self.groups.iter().all(|entry| entry.group != *group) {
             self.groups.reserve_exact(1);
-            self.groups.push(InGroup { group: group.clone(), at_us, offsets });
+            self.groups.push(InGroup { group: group.clone(), at_us, offsets: Vec::new() });
+        }
+        let Some(known) = self.groups.iter_mut().find(|entry| entry.group == *group) else {
+            self.is_whole = false;
+            return;
+        };
+        known.at_us = at_us;
+        for staged in offsets {
+            match known.offsets.binary_search_by_key(&staged.0, |(part, _)| *part) {
+                Ok(at) => known.offsets.get_mut(at).into_iter().for_each(|earlier| *earlier = *staged),
+                Err(_) if known.offsets.len() >= MAX_PARTS => self.is_whole = false,
+                Err(at) => insert(&mut known.offsets, at, *staged),
+            }
         }
     }
 
@@ -133,4 +153,12 @@ impl Timeline {
             (entry.records, entry.wrote_us) = (entry.records.saturating_add(count), at_us);
         }
     }
+}
+
+/// Most transactions have one or two entries, for which a list's usual growth would waste memory.
+fn insert<T>(list: &mut Vec<T>, at: usize, entry: T) {
+    if list.len() == list.capacity() {
+        list.reserve_exact((list.len() / 2).max(2));
+    }
+    list.insert(at, entry);
 }

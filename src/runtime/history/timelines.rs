@@ -13,7 +13,7 @@ use crate::runtime::messages::MarkerStatus;
 pub(super) enum Report {
     Begun { number: u64, id: TransactionalId, producer: Producer, wall_ms: i64 },
     Partitions { producer_id: i64, parts: Arc<SortedSet<PartitionId>> },
-    Group { producer_id: i64, group: GroupId, offsets: usize },
+    Group { producer_id: i64, group: GroupId, offsets: Box<[(PartitionId, Offset)]> },
     Wrote { producer_id: i64, part: PartitionId, offsets: Range<Offset> },
     EndRequested { number: u64, outcome: Outcome, cause: EndCause },
     Sealed { number: u64, part: PartitionId },
@@ -53,7 +53,7 @@ impl Timelines {
                 parts.iter().for_each(|part| txn.add_part(*part, at_us));
             }),
             Report::Group { producer_id, group, offsets } => {
-                self.grow(producer_id, now_us, max_bytes, |txn, at_us| txn.add_group(&group, offsets, at_us));
+                self.grow(producer_id, now_us, max_bytes, |txn, at_us| txn.add_group(&group, &offsets, at_us));
             }
             Report::Wrote { producer_id, part, offsets } => {
                 self.change(Key::Producer(producer_id), now_us, |txn, at_us| txn.add_records(part, offsets, at_us));
@@ -97,7 +97,11 @@ impl Timelines {
     /// Applies a change that may need more memory, unless none can be freed.
     fn grow(&mut self, producer_id: i64, now_us: i64, max_bytes: usize, change: impl FnOnce(&mut Timeline, i64)) {
         let has_memory = self.evict(max_bytes);
-        let Some(timeline) = self.find(Key::Producer(producer_id)).filter(|_| has_memory) else { return };
+        let Some(timeline) = self.find(Key::Producer(producer_id)) else { return };
+        if !has_memory {
+            timeline.is_whole = false;
+            return;
+        }
         let (before, at_us) = (timeline.bytes(), now_us.saturating_sub(timeline.began_mono_us));
         change(timeline, at_us);
         self.bytes += timeline.bytes().saturating_sub(before);

@@ -2,10 +2,15 @@
 
 use std::sync::Arc;
 
+use crate::engine::coordinator::dead_letters::{LetterReport, Owed};
+use crate::engine::coordinator::offsets::OffsetKey;
 use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
 use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
+use crate::engine::group::GroupOverrides;
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
+use crate::engine::group::share::{
+    Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket, WindowView,
+};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
 
 #[derive(Debug, Clone)]
@@ -39,6 +44,13 @@ pub enum ShareCommand {
     SetStarts(GroupId, Vec<(PartitionId, Offset)>),
     /// DeleteShareGroupOffsets.
     DeleteStarts(GroupId, Vec<PartitionId>),
+    /// For the console.
+    Inspect(GroupId),
+    /// Replies when dead letters are owed.
+    AwaitLetters,
+    /// Asks for those of the first window after this one.
+    NextLetters(Option<OffsetKey>),
+    Letters(OffsetKey, LetterReport),
 }
 
 #[derive(Debug)]
@@ -50,4 +62,14 @@ pub enum ShareReply {
     Acquired(Vec<Vec<Acquired>>),
     Group(Result<ShareGroup, Refusal>),
     Progress(Vec<(PartitionId, ShareProgress)>),
+    Inspected(ShareDetails),
+    Owed(Option<Owed>),
+}
+
+#[derive(Debug)]
+pub struct ShareDetails {
+    pub group: ShareGroup,
+    pub configs: Arc<GroupOverrides>,
+    pub delivery_limit: i16,
+    pub windows: Vec<(PartitionId, WindowView)>,
 }

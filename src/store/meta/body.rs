@@ -6,7 +6,7 @@ use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient
 use crate::engine::coordinator::offsets::StoredOffset;
 use crate::engine::fields::{Reader, Writer};
 use crate::engine::group::GroupOverrides;
-use crate::engine::group::share::WindowRow;
+use crate::engine::group::share::{Cause, DeadRun, Fate, GivenUp, Shipment, WindowRow};
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
 use crate::engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
@@ -41,7 +41,53 @@ pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
     for (first, deliveries) in &window.runs {
         out.i64(*first).i16(deliveries.unwrap_or(-1));
     }
+    // Older releases stop reading here.
+    if !window.dead.is_empty() || *window.given_up != GivenUp::default() {
+        put_dead_runs(&mut out, window.dead.iter());
+        put_given_up(&mut out, &window.given_up);
+    }
     out.finish()
+}
+
+fn put_dead_runs<'a>(out: &mut Writer, runs: impl ExactSizeIterator<Item = &'a DeadRun>) {
+    out.count(runs.len());
+    for DeadRun { offsets, deliveries, cause } in runs {
+        out.i64(offsets.start).i64(offsets.end).i16(*deliveries).u8(u8::from(*cause == Cause::Exhausted));
+    }
+}
+
+fn dead_runs(from: &mut Reader<'_>) -> Option<Vec<DeadRun>> {
+    let runs = (0..from.count()?).map(|_| {
+        let (offsets, deliveries) = (from.i64()?..from.i64()?, from.i16()?);
+        let cause = *[Cause::Rejected, Cause::Exhausted].get(usize::from(from.u8()?))?;
+        (0 <= offsets.start && !offsets.is_empty()).then_some(DeadRun { offsets, deliveries, cause })
+    });
+    runs.collect()
+}
+
+fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, shipment }: &GivenUp) {
+    out.i64(*lettered).i64(*dropped);
+    put_dead_runs(out, latest.iter().map(|(run, _)| run));
+    for (_, fate) in latest {
+        out.u8(u8::from(*fate == Fate::Dropped));
+    }
+    out.u8(u8::from(shipment.is_some()));
+    if let Some(Shipment { to, producer, runs }) = shipment {
+        out.i64(to.0).i64(producer.id).i16(producer.epoch);
+        put_dead_runs(out, runs.iter());
+    }
+}
+
+fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
+    let (lettered, dropped, runs) = (from.i64()?, from.i64()?, dead_runs(from)?);
+    let with_fate = |run| Some((run, *[Fate::Lettered, Fate::Dropped].get(usize::from(from.u8()?))?));
+    let latest = runs.into_iter().map(with_fate).collect::<Option<_>>()?;
+    let mut shipment = None;
+    if from.u8()? == 1 {
+        let (to, producer) = (PartitionId(from.i64()?), Producer { id: from.i64()?, epoch: from.i16()? });
+        shipment = Some(Shipment { to, producer, runs: dead_runs(from)? });
+    }
+    Some(GivenUp { lettered, dropped, latest, shipment })
 }
 
 pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
@@ -50,7 +96,9 @@ pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
     let run = |_| Some((from.i64()?, Some(from.i16()?).filter(|deliveries| *deliveries >= 0)));
     let runs: Vec<_> = (0..count).map(run).collect::<Option<_>>()?;
     let bounds = [-1].into_iter().chain(runs.iter().map(|(first, _)| *first)).chain([end]);
-    bounds.is_sorted_by(|one, next| one < next).then_some(WindowRow { runs, end, at_wall_ms })
+    let (dead, given_up) =
+        if from.is_empty() { Default::default() } else { (dead_runs(&mut from)?, Arc::new(given_up(&mut from)?)) };
+    bounds.is_sorted_by(|one, next| one < next).then_some(WindowRow { runs, end, at_wall_ms, dead, given_up })
 }
 
 pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {

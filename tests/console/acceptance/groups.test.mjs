@@ -10,7 +10,7 @@ scene('a group that has read everything shows 0; one that waits names the transa
   await (await clients.join('mailer', 'invoices')).next();
   await tab.open('groups?filter=mailer');
   await tab.says('thead', 'Members Lag Lag to the end');
-  await tab.lists('tbody td', ['mailer', 'keeps up', '1', '0', '1', 'invoices']);
+  await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '0', '1', 'invoices']);
   await producer.send('invoices', ['two', 'three']);
   await tab.says('tbody', 'waits for a transaction');
   await tab.page.getByRole('link', { name: 'mailer' }).click();

@@ -1,10 +1,7 @@
 // The Cluster page of three brokers, seen through a follower while the leader changes.
 import assert from 'node:assert/strict';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { inspect } from '../stage/looks.mjs';
 import { Members } from '../stage/members.mjs';
-import { given } from '../stage/processes.mjs';
 import { broker, eventually, scene, WITHOUT_OWN_NETWORK } from '../stage/stage.mjs';
 
 /** @import { Tab } from '../stage/stage.mjs' */
@@ -23,16 +20,6 @@ const settled = (tab, nodes, former) => eventually(async () => {
   return leader;
 });
 
-/** @param {Tab} tab */
-async function photograph({ page }) {
-  mkdirSync(given('CONSOLE_PICTURES'), { recursive: true });
-  for (const [colorScheme, width] of /** @type {const} */ ([['light', 390], ['dark', 1440], ['light', 1440]])) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 900 });
-    await page.screenshot({ path: join(given('CONSOLE_PICTURES'), `members-${colorScheme}-${width}.png`), fullPage: true });
-  }
-}
-
 scene('a single node has no members', async (tab) => {
   await tab.open('cluster');
   await tab.says('.head', 'one node');
@@ -49,8 +36,7 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     await tab.says(ROWS, `Node 1 leader serving ${version} zone-1 localhost:${first.bootstrap.split(':')[1]}`);
     await tab.says(ROWS, new RegExp(`^Node 2 follower warm .* zone-2 localhost:${second.bootstrap.split(':')[1]} [\\d.]+ m?s$`));
     await tab.says('.facts div', /^Format 1/);
-    await inspect(tab, 'members');
-    await photograph(tab);
+    await inspect(tab, 'members', { picture: true });
 
     tab.expectsRefusals = true;
     await first.stop();

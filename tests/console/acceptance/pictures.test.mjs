@@ -1,10 +1,11 @@
-// Pictures of the five main pages; `run --pictures` puts them into the documentation.
+// Pictures of the main pages; `run --pictures` puts them into the documentation.
 import { join } from 'node:path';
 import { payments } from '../stage/payments.mjs';
 import { given } from '../stage/processes.mjs';
-import { clients, scene } from '../stage/stage.mjs';
+import { queue } from '../stage/queue.mjs';
+import { broker, clients, scene } from '../stage/stage.mjs';
 
-scene('pictures of the five main pages', async (tab) => {
+scene('pictures of the main pages', async (tab) => {
   await payments(clients);
   await (await clients.join('settlement', 'payments')).next();
   // A topic's records are counted once it has been opened.
@@ -21,4 +22,9 @@ scene('pictures of the five main pages', async (tab) => {
     await tab.says('main', last);
     await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), `console-${name}.png`) });
   }
+  await queue(broker);
+  await tab.page.setViewportSize({ width: 1440, height: 760 });
+  await tab.open('groups/workers');
+  await tab.says('main', '2 dead letters written');
+  await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), 'console-queue.png') });
 });

@@ -83,25 +83,18 @@ test('behind a proxy, the console works under any path', async () => {
   await page.close();
 });
 
-scene('read_only refuses each change with its sentence', async (tab) => {
-  tab.expectsRefusals = true;
+scene('read_only offers no change, and refuses each', async (tab) => {
   const own = await new Broker().start({ 'console.read_only': 'true' });
   const producer = await own.clients.begin('writer', 't', ['x']);
   await own.clients.commit('readers', 't', 1);
-  for (const [address, first, second, typed] of [
-    ['topics', 'New topic', 'Create topic', 'new'], ['topics/t?record=0.0', 'Send again'], ['topics/t', 'Send a record', 'Send'], ['topics/t/partitions', 'Add partitions…', 'Add partitions'],
-    ['topics/t/settings', 'Change', 'Save'], ['topics/t/settings', 'Purge records…', 'Purge records', 't'], ['topics/t/settings', 'Delete topic…', 'Delete topic', 't'],
-    ['groups/readers', 'Reset offsets…'], ['transactions/writer', 'Abort transaction…', 'Abort transaction'], ['transactions/writer', 'Fence producer…', 'Fence producer'],
+  for (const [address, ...buttons] of [
+    ['topics', 'New topic'], ['topics/t?record=0.0', 'Send again', 'Send a record'], ['topics/t/partitions', 'Add partitions…'], ['topics/t/settings', 'Change', 'Purge records…', 'Delete topic…'],
+    ['groups/readers', 'Reset offsets…', 'Delete group…'], ['groups/readers/settings', 'Change'], ['transactions/writer', 'Abort transaction…', 'Fence producer…'], ['access', 'New quota'],
   ]) {
     await tab.open(address, own);
-    await tab.click(first);
-    if (typed) await tab.page.locator('dialog input').first().fill(typed);
-    if (second) await tab.click(second);
-    await tab.says('[role=alert]', 'This console only reads: console.read_only is set');
-    await tab.press('Escape');
-    await tab.counts('[role=alert]', 0);
+    for (const name of buttons) await tab.says('button:disabled[title^="This console only reads"]', name);
   }
-  for (const path of ['partitions/t/0/end', 'transactions/console-1/commit']) assert.equal((await own.change('POST', path)).status, 403);
+  for (const path of ['topics', 'topics/t/records', 'topics/t/purge', 'groups/readers/redrive', 'transactions/writer/abort', 'partitions/t/0/end', 'transactions/console-1/commit']) assert.equal((await own.change('POST', path)).status, 403);
   await producer.commit();
   assert.equal((await own.clients.read('t')).length, 1);
 });

@@ -81,6 +81,9 @@ export class Clients {
   /** @param {string} group @param {string} topic @returns {Promise<number>} */
   committed(group, topic) { return this.call('committed', group, topic); }
 
+  /** A member of a share group takes one batch, and keeps it locked unless it has verdicts. @param {string} group @param {string} topic @param {string} name @param {string[]} verdicts */
+  work(group, topic, name, verdicts = []) { return this.call('work', group, topic, name, verdicts); }
+
   /** A read_committed member that keeps reading, and commits each record. @param {string} group @param {string} topic @returns {Promise<{ next: () => Promise<Received> }>} */
   async join(group, topic) {
     await this.call('join', group, topic);

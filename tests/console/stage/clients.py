@@ -11,11 +11,13 @@ import time
 
 from confluent_kafka import (
     OFFSET_BEGINNING,
+    AcknowledgeType,
     Consumer,
     IsolationLevel,
     KafkaError,
     KafkaException,
     Producer,
+    ShareConsumer,
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
@@ -50,6 +52,7 @@ class Clients:
         self.admin = AdminClient(self.common)
         self.producers = {}
         self.inboxes = {}
+        self.workers = []
 
     def consumer(self, group, settings):
         return Consumer({**self.common, "group.id": group, "enable.auto.commit": False, **settings})
@@ -137,6 +140,20 @@ class Clients:
                     inbox.put(record)
 
         threading.Thread(target=consume, daemon=True).start()
+
+    def work(self, group, topic, name, verdicts):
+        worker = ShareConsumer(
+            {**self.common, "group.id": group, "client.id": name, "share.acknowledgement.mode": "explicit"}
+        )
+        self.workers.append(worker)
+        worker.subscribe([topic])
+        end = time.monotonic() + PATIENCE_S
+        while not len(jobs := worker.poll(0.2)) and time.monotonic() < end:
+            pass
+        if verdicts:
+            for job, verdict in zip(jobs, verdicts, strict=True):
+                worker.acknowledge(job, AcknowledgeType[verdict])
+            worker.commit_sync()
 
     def next(self, group):
         return self.inboxes[group].get(timeout=PATIENCE_S)

@@ -5,7 +5,7 @@ use oncelog::engine::Refusal;
 use oncelog::engine::coordinator::offsets::OffsetReset;
 use serde_json::json;
 
-use super::{fields, open, with_topic};
+use super::{fields, list, open, with_topic};
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
@@ -29,7 +29,11 @@ fn each_diagnosis_has_its_cause() {
     assert_eq!(client.offset_commit("g", &member, "t", 0, 2), 0);
     assert_eq!(seen(), json!(["well", 0, 1, 1]), "a marker is no lag");
     let owner = open(&mut client, "second", 5);
-    assert_eq!(seen(), json!(["held", 0, 1, 6]));
+    assert_eq!(seen(), json!(["well", 0, 1, 6]), "a young transaction is no cause");
+    let held = || fields(&broker.get("broker")["counts"], "held_partitions long_held_partitions");
+    assert_eq!(held(), json!([1, 0]));
+    clock.advance(1_000);
+    assert_eq!((seen(), held()), (json!(["held", 0, 1, 6]), json!([1, 1])));
     assert_eq!(broker.get("groups/g")["offsets"][0]["holder"]["transactional_id"], "second");
     client.end_txn_surely("second", owner, false);
     client.leave("g", &member);
@@ -74,4 +78,29 @@ fn a_reset_changes_only_what_the_operator_saw() {
     client.join("g", "consumer", &reads("t"));
     assert_eq!(late(Some(10)), Err(Refusal::NonEmptyGroup));
     reset(true, r#""offset": 1"#, 409);
+}
+
+#[test]
+fn a_group_is_configured_before_it_exists_and_deleted_when_it_has_no_members() {
+    let (broker, mut client) = with_topic(1);
+    let own = || {
+        let all = broker.get("groups/g/settings");
+        list(&all["settings"])
+            .iter()
+            .filter(|it| it["source"] == "group")
+            .map(|it| fields(it, "name value"))
+            .collect::<Vec<_>>()
+    };
+    broker.call("PATCH /v1/groups/g/settings", r#"{"consumer.session.timeout.ms": "1m"}"#, 200);
+    for wrong in [r#"{"share.delivery.count.limit": "1"}"#, r#"{"unknown": "1"}"#] {
+        broker.call("PATCH /v1/groups/g/settings", wrong, 400);
+    }
+    assert_eq!(own(), [json!(["consumer.session.timeout.ms", "60000"])]);
+    broker.call("DELETE /v1/groups/g", "", 404);
+    let member = client.join("g", "consumer", &reads("t"));
+    broker.call("DELETE /v1/groups/g", "", 409);
+    client.leave("g", &member);
+    broker.call("DELETE /v1/groups/g", "", 200);
+    broker.call("PATCH /v1/groups/g/settings", r#"{"consumer.session.timeout.ms": ""}"#, 200);
+    assert_eq!((broker.get("groups")["total"].clone(), own()), (json!(0), vec![]));
 }

@@ -1,10 +1,13 @@
 //! Tests the console's port and JSON API. `tests/console` tests its pages in a browser.
 
 mod changes;
+mod export;
 mod groups;
 mod limits;
 mod port;
 mod records;
+mod schemas;
+mod whole;
 
 use serde_json::Value;
 
@@ -23,7 +26,7 @@ impl TestBroker {
     }
 
     #[track_caller]
-    fn call(&self, line: &str, body: &str, status: u16) -> Value {
+    pub(crate) fn call(&self, line: &str, body: &str, status: u16) -> Value {
         let answer = self.ask(line, &OWN, body);
         let (got, json) = (answer.status, answer.json());
         assert_eq!(got, status, "{line} {body:.200}: {json}");
@@ -63,7 +66,7 @@ fn list(value: &Value) -> &[Value] {
 }
 
 /// Returns the named fields of an object as a list.
-fn fields(object: &Value, names: &str) -> Value {
+pub(crate) fn fields(object: &Value, names: &str) -> Value {
     names.split(' ').map(|name| object[name].clone()).collect()
 }
 

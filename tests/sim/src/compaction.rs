@@ -4,6 +4,7 @@
 //! A consumer follows the log and is never behind the cleaner, so it sees every committed record. What it has seen is the
 //! *truth*, with which the compacted log is compared.
 
+mod letters;
 mod members;
 mod workers;
 mod writer;
@@ -32,6 +33,7 @@ use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
 use crate::swarm::JOURNAL_BYTES;
 use crate::vfs;
+use letters::Letters;
 use members::Members;
 use workers::Workers;
 use writer::{ABORTED, Writer};
@@ -50,6 +52,7 @@ pub struct Totals {
     pub scrubs: u64,
     pub deliveries: u64,
     pub redeliveries: u64,
+    pub letters: usize,
     /// How often a partition went from one member of the consumer group to another.
     pub handovers: u64,
 }
@@ -66,6 +69,8 @@ struct World<'a> {
     scrub: Option<(LogReader, Scrub)>,
     writers: Vec<Writer>,
     workers: Workers,
+    /// In a third of the runs the share group has no dead-letter topic.
+    letters: Option<Letters>,
     members: Members,
     truth: Records,
     /// The offset that the following consumer has reached.
@@ -103,7 +108,9 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         merge_span_ms: None,
     };
     let writers = vec![Writer::new(Some("a")), Writer::new(Some("b")), Writer::new(None)];
-    let (workers, members) = (Workers::new(&mut harness, part), Members::new(&mut harness));
+    let letters = (!dice.once_in(3)).then(|| Letters::new(&mut harness));
+    let letter_topic = if letters.is_some() { letters::TOPIC } else { "" };
+    let (workers, members) = (Workers::new(&mut harness, part, letter_topic), Members::new(&mut harness));
     let (truth, promised) = (Records::new(), Vec::new());
     let mut world = World {
         harness,
@@ -114,6 +121,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         scrub: None,
         writers,
         workers,
+        letters,
         members,
         truth,
         followed: 0,
@@ -139,7 +147,8 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
 impl World<'_> {
     fn step(&mut self, trims: u64) {
         let (harness, part) = (&mut self.harness, self.part);
-        match self.dice.roll(18) {
+        match self.dice.roll(22) {
+            18..=21 => self.carry_letters(),
             0 | 1 if !harness.inbox.is_empty() || harness.is_due() => harness.turn_coordinator(),
             2 | 3 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
             4 if harness.parts[&part].sync.is_some() => harness.sync_part(part),
@@ -163,6 +172,24 @@ impl World<'_> {
         }
     }
 
+    /// Takes one step of the courier, or of the partition that it writes to.
+    fn carry_letters(&mut self) {
+        let Some(letters) = &mut self.letters else { return };
+        let (harness, part) = (&mut self.harness, letters.part);
+        match self.dice.roll(4) {
+            0 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
+            1 if harness.parts[&part].sync.is_some() => harness.sync_part(part),
+            _ => letters.act(harness, &mut self.dice),
+        }
+    }
+
+    fn check_letters(&self, records: &Records) -> usize {
+        let lettered = self.letters.as_ref().and_then(|letters| letters.check(&self.harness, &self.truth));
+        lettered
+            .inspect(|lettered| self.workers.check_letters(&self.harness, records, lettered))
+            .map_or(0, |all| all.len())
+    }
+
     fn collect(&mut self) {
         self.workers.collect(&mut self.harness, self.totals);
         self.members.collect(&mut self.harness, self.totals);
@@ -181,6 +208,10 @@ impl World<'_> {
     fn finish_groups(&mut self) {
         (self.workers.is_calm, self.members.is_calm) = (true, true);
         for _ in 0..CALM_ROUNDS {
+            if let Some(letters) = &mut self.letters {
+                letters.is_calm = true;
+                letters.act(&mut self.harness, &mut self.dice);
+            }
             self.workers.act(&mut self.harness, &self.truth, &mut self.dice);
             self.members.act(&mut self.harness, &mut self.dice);
             self.harness.run_for(10);
@@ -302,11 +333,12 @@ impl World<'_> {
         };
         assert_eq!(table(&records), table(&self.truth), "the latest offset of each key");
         self.workers.check_passed(&self.harness, &records);
+        self.check_letters(&records);
         records
     }
 
     fn trouble(&mut self) {
-        let path = self.dice.pick(&["", "table-0/", ".cleaned", "checkpoint"]).to_owned();
+        let path = self.dice.pick(&["", "table-0/", "dlq.", ".cleaned", "checkpoint"]).to_owned();
         if self.cluster.is_some() {
             if self.dice.once_in(300) {
                 let times = Some(self.dice.pick(&[1, 4]));
@@ -359,6 +391,10 @@ impl World<'_> {
             if self.harness.broken.is_none() {
                 self.harness.load(self.part);
             }
+            self.letters = self.letters.take().map(|letters| Letters::starting(letters.part));
+            if let Some(letters) = self.letters.as_ref().filter(|_| self.harness.broken.is_none()) {
+                self.harness.load(letters.part);
+            }
             let Some(why) = &self.harness.broken else { break };
             assert!(self.harness.disk.power().is_off(), "P8: a start fails: {why}");
         }
@@ -405,6 +441,7 @@ impl World<'_> {
         for offset in self.promised.iter().filter(|offset| **offset >= view.log_start) {
             assert!(self.truth.contains_key(offset), "P1: the record at {offset} was never shown");
         }
+        self.totals.letters += self.check_letters(&records);
         self.totals.removed_records += self.truth.range(view.log_start..).count() - records.len();
     }
 }

@@ -121,9 +121,10 @@ fn compaction_and_groups_survive_crashes() {
         compaction::run(Mode::Node, seed, &mut totals);
     }
     say(&format!("compaction, {seeds} seeds from {first}: {totals:?}"));
-    let compaction::Totals { crashes_in_swaps, removed_records, scrubs, redeliveries, handovers, .. } = totals;
+    let compaction::Totals { crashes_in_swaps, removed_records, scrubs, redeliveries, handovers, letters, .. } = totals;
     assert!(
-        seeds < 30 || removed_records > 0 && ![crashes_in_swaps, scrubs, redeliveries, handovers].contains(&0),
+        seeds < 30
+            || removed_records > 0 && letters > 0 && ![crashes_in_swaps, scrubs, redeliveries, handovers].contains(&0),
         "{totals:?}"
     );
 }

@@ -468,6 +468,35 @@ tests:
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogStartSlow.md
 
+  - name: "OncelogShareRecordsDropped: one dropped record in a is enough, for an hour; b has only dead letters"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_share_given_up_total{job="oncelog",instance="a",fate="dropped"}'
+        values: '0 0 0 1x90'
+      - series: 'oncelog_share_given_up_total{job="oncelog",instance="b",fate="dead_letter"}'
+        values: '0+5x93'
+    alert_rule_test:
+      - alertname: OncelogShareRecordsDropped
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: OncelogShareRecordsDropped
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: A share group has dropped records
+              description: >-
+                a: share groups gave up on records within the last hour, and had no dead-letter topic for them. Number
+                of records: 1. The broker's log names their offsets.
+              dashboard: /d/oncelog-consumers
+              runbook_url: docs/runbooks/OncelogShareRecordsDropped.md
+      - alertname: OncelogShareRecordsDropped
+        eval_time: 1h4m
+        exp_alerts: []
+
   - name: "OncelogInvariantViolated: one failure in a is enough, at once, and for an hour; b has none"
     interval: 1m
     input_series:

@@ -378,6 +378,24 @@ groups:
           dashboard: /d/oncelog-consumers
           runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
 
+      # One dropped record is enough, so the alert stays for an hour. Those that are dropped right after a start may be
+      # counted before the first scrape, where increase() misses them.
+      - alert: OncelogShareRecordsDropped
+        expr: |-
+          sum by (job, instance) (increase(oncelog_share_given_up_total{fate="dropped"}[1h])) > 0
+          or
+          sum by (job, instance) (oncelog_share_given_up_total{fate="dropped"}) > 0
+          and on (job, instance) time() - oncelog_start_time_seconds < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: A share group has dropped records
+          description: >-
+            {{ $labels.instance }}: share groups gave up on records within the last hour, and had no dead-letter topic
+            for them. Number of records: {{ $value | printf "%.0f" }}. The broker's log names their offsets.
+          dashboard: /d/oncelog-consumers
+          runbook_url: docs/runbooks/OncelogShareRecordsDropped.md
+
   - name: oncelog.broker
     rules:
       - record: deployment:oncelog_partition_damaged:current

@@ -215,7 +215,7 @@ fn visible_offsets_can_be_read_in_pages() {
     let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     let slice = |bench: &Bench, from: Option<(&str, PartitionId)>, most| {
         let from = from.map(|(group, part)| (group.into(), part));
-        let slice = bench.coordinator.visible_offsets(from.as_ref(), most);
+        let slice = bench.coordinator.visible_offsets(from.as_ref(), most, &super::shares::BROKER);
         slice
             .into_iter()
             .map(|((group, part), seen)| format!("{group}-{}@{}", part.0, seen.offset))
@@ -248,7 +248,10 @@ fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
         }
         if is_deleted {
             bench.delete("t");
-            assert!(bench.coordinator.is_sweeping() && bench.coordinator.visible_offsets(None, 1).is_empty());
+            assert!(
+                bench.coordinator.is_sweeping()
+                    && bench.coordinator.visible_offsets(None, 1, &super::shares::BROKER).is_empty()
+            );
         } else {
             bench.coordinator.begin_sweep();
         }

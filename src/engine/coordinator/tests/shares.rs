@@ -10,7 +10,7 @@ use crate::engine::group::share::{AckBatch, Allowance, Offer, SessionEpoch, Wind
 use crate::engine::group::{GroupConfig, GroupRow, RowState};
 use crate::engine::{GroupId, Now, PartitionId, Refusal, TopicId};
 
-const BROKER: GroupConfig = GroupConfig {
+pub(super) const BROKER: GroupConfig = GroupConfig {
     min_session_timeout_ms: 0,
     max_session_timeout_ms: 0,
     initial_rebalance_delay_ms: 0,
@@ -32,7 +32,7 @@ fn loaded(windows: impl IntoIterator<Item = (GroupId, PartitionId)>) -> Coordina
     let rows = LoadedRows {
         parts: vec![(PART, part)],
         groups: vec![("classic".into(), classic)],
-        windows: windows.into_iter().map(|key| (key, WindowRow { runs: Vec::new(), end: 0, at_wall_ms: 0 })).collect(),
+        windows: windows.into_iter().map(|key| (key, WindowRow::default())).collect(),
         ..LoadedRows::default()
     };
     let limits = CoordinatorLimits { groups: 100, ..CoordinatorLimits::default() };

@@ -9,6 +9,7 @@
 //! After a restart, members are told to join again, and the records that they held are available.
 
 mod acknowledgment;
+pub mod letters;
 mod offer;
 mod session;
 #[cfg(test)]
@@ -29,7 +30,9 @@ use crate::engine::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
 pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};
 pub use session::{Parked, SessionEpoch, SessionKey, SessionView, ShareSession, Ticket};
-pub use window::{Acquired, Allowance, Position, Tally, Window, WindowRow};
+pub use window::{
+    Acquired, Allowance, Cause, DeadRun, Fate, GivenUp, Lock, Position, Shipment, Tally, Window, WindowRow, WindowView,
+};
 
 /// The protocol type that ListGroups reports.
 pub const SHARE: &str = "share";

@@ -161,6 +161,7 @@ impl Model {
             }
         }
         self.window.expire(&settings(), self.now);
+        self.window.bury(&self.window.dead().collect::<Vec<_>>(), Fate::Dropped);
         self.records.retain(|_, record| {
             record.lock.take_if(|lock| lock.1 <= self.now.mono_ms).is_none() || record.deliveries < 3
         });

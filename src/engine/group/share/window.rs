@@ -1,18 +1,26 @@
 //! The records of one partition that a share group has in flight (G-704 to G-707).
 //!
 //! ```text
-//!              fetched                accepted, rejected, or given back for the last time
-//!   Available ─────────→ Acquired ─────────────────────────────────────────────────────→ Done
-//!       ↑                   │ released, the lock times out, or the session ends
-//!       └───────────────────┘
+//!              fetched                          accepted
+//!   Available ─────────→ Acquired ────────────────────────────────────────────────→ Done
+//!       ↑                 │    │ rejected, or given back for the last time            ↑ its dead letter is
+//!       └─────────────────┘    └──────────────────────────────────────────→ Dead ─────┘ written, or it is dropped
+//!        released, the lock times out, or the session ends
 //! ```
 
+mod dead;
+mod view;
+
 use std::ops::Range;
+use std::sync::Arc;
 
 use super::{AckBatch, Offer, Verdict};
 use crate::engine::group::GroupSettings;
 use crate::engine::{MemberId, Now, Offset, Refusal, SortedMap};
 use crate::known_bugs::{Bug, is_in};
+
+pub use dead::{Cause, DeadRun, Fate, GivenUp, Shipment};
+pub use view::{Lock, WindowView};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +30,7 @@ pub struct Window {
     end: Offset,
     /// When the window was last stored.
     at_wall_ms: i64,
+    given_up: Arc<GivenUp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +43,11 @@ enum RecordState {
         deliveries: i16,
         member: MemberId,
         until_mono_ms: i64,
+    },
+    /// Given up. It becomes done when its dead letter is written.
+    Dead {
+        deliveries: i16,
+        cause: Cause,
     },
     /// `records` leaves out the offsets that had nothing to deliver. It is not stored.
     Done {
@@ -54,12 +68,15 @@ impl RecordState {
 }
 
 /// The stored part of a window. Locks are not stored, so a delivery that a restart interrupts does not count.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WindowRow {
     /// The first offset of each run, with its number of finished deliveries, or `None` if it is done.
     pub runs: Vec<(Offset, Option<i16>)>,
     pub end: Offset,
     pub at_wall_ms: i64,
+    /// These records count as unfinished in `runs`, so a release without dead letters delivers them again.
+    pub dead: Vec<DeadRun>,
+    pub given_up: Arc<GivenUp>,
 }
 
 /// Where a member can look for records in a partition.
@@ -121,13 +138,14 @@ struct Taking<'a> {
 /// Views and the stored form.
 impl Window {
     pub fn starting_at(start: Offset) -> Self {
-        Self { runs: SortedMap::new(), end: start, at_wall_ms: 0 }
+        Self { runs: SortedMap::new(), end: start, at_wall_ms: 0, given_up: Arc::default() }
     }
 
     pub fn from_row(row: WindowRow) -> Self {
         let state = |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
         let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect();
-        let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
+        let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms, given_up: row.given_up };
+        window.restore_dead(&row.dead);
         window.tidy();
         window
     }
@@ -136,13 +154,19 @@ impl Window {
     pub fn store(&mut self, now: Now) -> WindowRow {
         self.at_wall_ms = now.wall_ms;
         let count = |state: &RecordState| match state {
-            RecordState::Available { deliveries } => Some(*deliveries),
+            RecordState::Dead { .. } if is_in(Bug::DeadRecordsStoredAsDone) => None,
+            RecordState::Available { deliveries } | RecordState::Dead { deliveries, .. } => Some(*deliveries),
             RecordState::Acquired { deliveries, .. } => Some(deliveries.saturating_sub(1)),
             RecordState::Done { .. } => None,
         };
         let mut runs: Vec<_> = self.runs.iter().map(|(first, state)| (*first, count(state))).collect();
         runs.dedup_by_key(|(_, count)| *count);
-        WindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms }
+        let dead = self.dead().filter(|_| !is_in(Bug::DeadRecordsStoredAsDone)).collect();
+        let mut given_up = Arc::clone(&self.given_up);
+        if is_in(Bug::ShipmentNotStored) {
+            Arc::make_mut(&mut given_up).shipment = None;
+        }
+        WindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms, dead, given_up }
     }
 
     /// Returns the share-partition start offset.
@@ -169,7 +193,7 @@ impl Window {
     #[must_use]
     pub fn cut_at(&self, end: Offset) -> Self {
         let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect();
-        Self { runs, end: end.min(self.end), ..*self }
+        Self { runs, end: end.min(self.end), at_wall_ms: self.at_wall_ms, given_up: Arc::clone(&self.given_up) }
     }
 
     /// Counts the offsets above the start that are done.
@@ -190,7 +214,7 @@ impl Window {
     pub fn deadline(&self) -> Option<i64> {
         let until = |state: &RecordState| match state {
             RecordState::Acquired { until_mono_ms, .. } => Some(*until_mono_ms),
-            RecordState::Available { .. } | RecordState::Done { .. } => None,
+            RecordState::Available { .. } | RecordState::Dead { .. } | RecordState::Done { .. } => None,
         };
         self.runs.values().filter_map(until).min()
     }
@@ -202,7 +226,7 @@ impl Window {
     /// How many more records the window may take in. One that is done counts until the start has passed it, as in Kafka.
     fn room(&self, settings: &GroupSettings) -> i64 {
         let records = self.runs_in(self.start()..self.end).map(|(run, state)| match state {
-            RecordState::Available { .. } | RecordState::Acquired { .. } => length(&run),
+            RecordState::Available { .. } | RecordState::Acquired { .. } | RecordState::Dead { .. } => length(&run),
             RecordState::Done { records } => *records,
         });
         i64::from(settings.max_record_locks).saturating_sub(records.sum()).max(0)
@@ -307,7 +331,10 @@ impl Window {
             for (run, state) in self.cut_out(offsets) {
                 let deliveries = match state {
                     RecordState::Acquired { deliveries, member, .. } if member == *holder => deliveries,
-                    RecordState::Acquired { .. } | RecordState::Available { .. } | RecordState::Done { .. } => {
+                    RecordState::Acquired { .. }
+                    | RecordState::Available { .. }
+                    | RecordState::Dead { .. }
+                    | RecordState::Done { .. } => {
                         return Err(Refusal::InvalidRecordState);
                     }
                 };
@@ -315,9 +342,11 @@ impl Window {
                 let next = match verdict {
                     Verdict::Gap => SKIPPED,
                     Verdict::Accept => counted(&mut tally.accepted, &run, finished(&run)),
-                    Verdict::Reject => counted(&mut tally.rejected, &run, finished(&run)),
+                    Verdict::Reject => {
+                        counted(&mut tally.rejected, &run, RecordState::Dead { deliveries, cause: Cause::Rejected })
+                    }
                     Verdict::Release if deliveries >= settings.delivery_limit => {
-                        counted(&mut tally.exhausted, &run, finished(&run))
+                        counted(&mut tally.exhausted, &run, RecordState::Dead { deliveries, cause: Cause::Exhausted })
                     }
                     Verdict::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
                     Verdict::Renew if !settings.may_renew => return Err(Refusal::InvalidRecordState),
@@ -349,7 +378,7 @@ impl Window {
             let next = match until_mono_ms <= now.mono_ms {
                 false => continue,
                 true if deliveries >= settings.delivery_limit || is_in(Bug::ExpiredLockFinishes) => {
-                    counted(&mut tally.exhausted, &run, finished(&run))
+                    counted(&mut tally.exhausted, &run, RecordState::Dead { deliveries, cause: Cause::Exhausted })
                 }
                 true => counted(&mut tally.abandoned, &run, RecordState::Available { deliveries }),
             };

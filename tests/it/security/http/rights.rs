@@ -28,7 +28,11 @@ const CONSOLE: &[Route] = &[
     ("GET /v1/topics/mine/partitions/0/records/0", "", "Read topic mine", 200),
     ("GET /v1/topics/mine/partitions/0/records/0/value", "", "Read topic mine", 200),
     ("GET /v1/topics/mine/partitions/0/records/0/key", "", "Read topic mine", 404),
+    ("GET /v1/topics/mine/export", "", "Read topic mine", 200),
+    ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
+    ("GET /v1/quotas", "", "DescribeConfigs cluster", 200),
     ("GET /v1/groups", "", "", 200),
+    ("GET /v1/groups/mine/settings", "", "DescribeConfigs group mine", 200),
     ("GET /v1/groups/mine", "", "Describe group mine", 200),
     ("GET /v1/transactions", "", "", 200),
     ("GET /v1/transactions/mine", "", "Describe txn mine", 200),
@@ -45,6 +49,10 @@ const CONSOLE: &[Route] = &[
     ("POST /v1/transactions/mine/fence", "", "Write txn mine", 200),
     ("POST /v1/partitions/mine/0/end", r#"{"producer_id": 0}"#, "Alter cluster", 409),
     ("POST /v1/groups/mine/reset", RESET, "Read group mine, Read topic mine", 200),
+    ("PATCH /v1/groups/mine/settings", "", "AlterConfigs group mine", 200),
+    ("POST /v1/groups/mine/redrive", r#"{"dry_run": true}"#, "DescribeConfigs group mine", 409),
+    ("DELETE /v1/groups/none", "", "Delete group none", 404),
+    ("PATCH /v1/quotas", r#"{"entity": {"user": "x"}, "rates": {}}"#, "AlterConfigs cluster", 200),
     ("POST /v1/topics/mine/purge", "", "Delete topic mine", 200),
     ("DELETE /v1/topics/mine", "", "Delete topic mine", 200),
     ("PUT /v1/users/mine", r#"{"password": "x"}"#, "Alter cluster", 200),
@@ -56,6 +64,7 @@ const CONSOLE: &[Route] = &[
 const ADMIN: &[Route] = &[
     ("GET /metrics", "", "Describe cluster", 200),
     ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
     ("GET /v1/client-metrics", "", "Describe cluster", 200),
     ("GET /v1/client-metrics/none", "", "Describe cluster", 404),
     ("GET /v1/transactions", "", "", 200),
@@ -137,7 +146,7 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
             assert!(!answer.contains("secret"), "{line}: {answer}");
         }
     }
-    assert_eq!(telling, 10, "so many routes name it to an operator");
+    assert_eq!(telling, 11, "so many routes name it to an operator");
     let get = |path: &str| ok(console(&broker, &[&cookie], &format!("GET /v1/{path}"), ""));
     for path in
         ["topics?limit=1", "groups?limit=1", "transactions?limit=1", "partitions/blocked", "topics/mine/readers"]

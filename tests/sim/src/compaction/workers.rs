@@ -13,9 +13,10 @@ use crate::config::Config;
 use crate::dice::Dice;
 use crate::engine::batch::samples::assemble;
 use crate::engine::batch::thin::each_record;
-use crate::engine::catalog::{Change, ChangeConfigs};
+use crate::engine::catalog::{Change, ChangeConfigs, ResourceKind};
 use crate::engine::coordinator::share_fetches::SessionRequest;
 use crate::engine::coordinator::share_groups::Placement;
+use crate::engine::group::share::letters::{COPY_CONFIG, TOPIC_CONFIG};
 use crate::engine::group::share::{
     AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionView, ShareHeartbeat, Ticket,
 };
@@ -69,6 +70,9 @@ struct Fate {
     holder: Option<(usize, i64)>,
     /// Whether it was accepted or rejected in a request, and whether that was acknowledged.
     finished: Option<bool>,
+    /// The same for accepting it, and for giving it up: rejecting it, or releasing it at the delivery limit.
+    accepted: Option<bool>,
+    given_up: Option<bool>,
 }
 
 pub(super) struct Workers {
@@ -83,8 +87,12 @@ pub(super) struct Workers {
 
 /// Sets the configs of a group.
 pub(super) fn configure(harness: &mut Harness, group: &str, configs: &[(&str, &str)]) {
+    configure_as(harness, ResourceKind::GROUP, group, configs);
+}
+
+pub(super) fn configure_as(harness: &mut Harness, kind: i8, name: &str, configs: &[(&str, &str)]) {
     let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect();
-    let resources = vec![ChangeConfigs { kind: 32, name: group.to_owned(), change: Change::All(configs) }];
+    let resources = vec![ChangeConfigs { kind, name: name.to_owned(), change: Change::All(configs) }];
     let to = harness.send(Command::ChangeConfigs { resources, validate_only: false });
     harness.run_until_idle();
     let reply = harness.take_reply(to);
@@ -96,12 +104,14 @@ fn send(harness: &mut Harness, command: ShareCommand) -> ReplyTo {
 }
 
 impl Workers {
-    pub(super) fn new(harness: &mut Harness, part: PartitionId) -> Self {
+    pub(super) fn new(harness: &mut Harness, part: PartitionId, letter_topic: &str) -> Self {
         let configs = [
             ("share.isolation.level", "read_committed"),
             ("share.record.lock.duration.ms", &LOCK_MS.to_string()),
             ("share.delivery.count.limit", &DELIVERY_LIMIT.to_string()),
             ("share.partition.max.record.locks", "100"),
+            (TOPIC_CONFIG, letter_topic),
+            (COPY_CONFIG, "true"),
         ];
         configure(harness, GROUP, &configs);
         Self {
@@ -180,6 +190,8 @@ impl Workers {
             let fate = self.fates.entry(*offset).or_default();
             fate.holder.take_if(|(holder, _)| *holder == number);
             fate.finished = fate.finished.or((*verdict != RELEASE).then_some(false));
+            fate.accepted = fate.accepted.or((*verdict == ACCEPT).then_some(false));
+            fate.given_up = fate.given_up.or((*verdict == REJECT).then_some(false));
             batches.push(AckBatch { first: *offset, last: *offset, codes: Bytes::from(vec![*verdict]) });
         }
         let request = SessionRequest {
@@ -263,6 +275,11 @@ impl Workers {
 
     fn acknowledged(&mut self, (offset, verdict, deliveries): (Offset, u8, i16)) {
         let fate = self.fates.entry(offset).or_default();
+        if verdict == ACCEPT {
+            fate.accepted = Some(true);
+        } else if verdict == REJECT || deliveries == DELIVERY_LIMIT {
+            fate.given_up = Some(true);
+        }
         if verdict == RELEASE {
             fate.released_at = fate.released_at.max(deliveries);
         } else {
@@ -296,7 +313,11 @@ impl Workers {
     }
 
     pub(super) fn start(&self, harness: &Harness) -> Option<Offset> {
-        harness.coordinator().share_progress(&GROUP.into()).first().map(|(_, progress)| progress.start)
+        harness
+            .coordinator()
+            .share_progress(&GROUP.into(), &Config::builtin().groups.config())
+            .first()
+            .map(|(_, progress)| progress.start)
     }
 
     /// The group may have passed a record that is still in the log only if that was finished or reached its limit.
@@ -305,6 +326,24 @@ impl Workers {
             let fate = self.fates.get(offset);
             let is_over = fate.is_some_and(|fate| fate.finished.is_some() || fate.attempts >= DELIVERY_LIMIT);
             assert!(is_over, "the share group has skipped the record at {offset}: {fate:?}");
+        }
+    }
+
+    /// Exactly the records that were given up have letters, by the time that the group has passed them (G-709).
+    /// `lettered` says whether each letter has a copy.
+    pub(super) fn check_letters(&self, harness: &Harness, records: &Records, lettered: &BTreeMap<Offset, bool>) {
+        for (offset, has_copy) in lettered {
+            let fate = &self.fates[offset];
+            let may_be_given_up = fate.given_up.is_some() || fate.attempts >= DELIVERY_LIMIT;
+            assert!(may_be_given_up && fate.accepted != Some(true), "the record at {offset} has a letter: {fate:?}");
+            assert!(*has_copy || !records.contains_key(offset), "the letter of {offset} lacks its record");
+        }
+        for (offset, fate) in self.fates.range(..self.start(harness).unwrap_or(0)) {
+            let is_given_up = fate.given_up == Some(true) || fate.accepted.is_none() && records.contains_key(offset);
+            assert!(
+                !is_given_up || lettered.contains_key(offset),
+                "G-709: the record at {offset} has no letter: {fate:?}"
+            );
         }
     }
 

@@ -51,7 +51,10 @@ fn compaction_and_groups_survive_take_overs() {
         .clone()
         .for_each(|seed| check(seed, violation_of(None, || compaction::run(Mode::Cluster, seed, &mut totals))));
     say(&format!("cluster compaction, seeds {seeds:?}: {totals:?}"));
-    assert!(seeds.count() < 20 || totals.crashes_in_swaps > 0 && totals.removed_records > 0, "{totals:?}");
+    assert!(
+        seeds.count() < 20 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.letters > 0,
+        "{totals:?}"
+    );
 }
 
 #[test]

@@ -128,7 +128,28 @@ GROUPS = [
         "Records per second by how their delivery ended. abandoned: the lock timed out, or the member went away. "
         "exhausted: the record reached the delivery limit, and is not delivered again.",
         [("sum by (outcome) (rate(oncelog_share_deliveries_total{@}[~]))", "{{outcome}}")],
-        width=24,
+        width=6,
+    ),
+    series(
+        "Records that share groups gave up",
+        "Records per second that were rejected or reached the delivery limit. dropped: the group has no usable "
+        "dead-letter topic, so only the broker's log names them.",
+        [("sum by (fate) (rate(oncelog_share_given_up_total{@}[~]))", "{{fate}}")],
+        width=6,
+    ),
+    series(
+        "Dead letters not written yet",
+        "Records that were given up and wait for their dead letter. If this stays above 0, the dead-letter topic "
+        "cannot be written, and the group will stop when its record locks are used up.",
+        [("sum(once(oncelog_share_dead_letters_waiting{@}))", "waiting")],
+        width=6,
+    ),
+    series(
+        "Groups by type",
+        "classic and consumer (KIP-848) are the two protocols of consumer groups. share groups use topics as queues.",
+        [("sum by (type) (once(oncelog_groups_by_type{@}))", "{{type}}")],
+        width=6,
+        stack=True,
     ),
 ]
 

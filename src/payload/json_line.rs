@@ -1,11 +1,13 @@
-//! A record as one line of JSON, which `oncelog consume` prints and `oncelog produce` reads.
+//! A record as one line of JSON, which `oncelog consume` and the console write and `oncelog produce` reads.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use crate::client::{PartitionName, Record};
-use crate::engine::batch::contents::StoredRecord;
+use super::{Framed, Meaning, Shown};
+use crate::engine::Offset;
+use crate::engine::batch::build::Record;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
@@ -22,6 +24,24 @@ struct JsonRecord {
     /// A list, because names may repeat.
     #[serde(default)]
     headers: Vec<Header>,
+    // These explain a record, and `write` adds them by itself. The key and the value keep their bytes.
+    #[serde(default, rename = "key_schema", skip_serializing)]
+    _key_schema: IgnoredAny,
+    #[serde(default, rename = "value_schema", skip_serializing)]
+    _value_schema: IgnoredAny,
+    #[serde(default, rename = "transaction", skip_serializing)]
+    _transaction: IgnoredAny,
+}
+
+/// The transaction that wrote a record, as far as its partition shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Transaction {
+    pub producer_id: i64,
+    pub first_offset: Offset,
+    /// `None` if its marker has not been read.
+    pub marker_offset: Option<Offset>,
+    /// `committed`, `aborted` or `open`.
+    pub state: &'static str,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -55,22 +75,49 @@ impl Payload {
 }
 
 /// Appends the record to `out`, without a line break.
-pub(super) fn write(part: &PartitionName, record: &StoredRecord<'_>, out: &mut Vec<u8>) -> serde_json::Result<()> {
+pub fn write(
+    (topic, partition): (&str, i32),
+    Shown { record, key, value }: &Shown<'_>,
+    transaction: Option<&Transaction>,
+    out: &mut Vec<u8>,
+) -> serde_json::Result<()> {
     let header =
         |(name, value): (&[u8], Option<&[u8]>)| Header { name: Payload::of(name), value: value.map(Payload::of) };
     let record = JsonRecord {
-        topic: Some(part.topic.to_string()),
-        partition: Some(part.index),
+        topic: Some(topic.to_owned()),
+        partition: Some(partition),
         offset: Some(record.offset),
         timestamp_unix_ms: Some(record.timestamp),
         key: record.key.map(Payload::of),
         value: record.value.map(Payload::of),
         headers: record.headers().map(header).collect(),
+        _key_schema: IgnoredAny,
+        _value_schema: IgnoredAny,
+        _transaction: IgnoredAny,
     };
-    serde_json::to_writer(out, &record)
+    serde_json::to_writer(&mut *out, &record)?;
+    // The object is opened again, because a decoded value is JSON already.
+    out.pop();
+    for (name, framed) in [("key_schema", key), ("value_schema", value)] {
+        framed.iter().for_each(|framed| out.extend_from_slice(format!(",\"{name}\":{}", schema(framed)).as_bytes()));
+    }
+    if let Some(transaction) = transaction {
+        out.extend_from_slice(b",\"transaction\":");
+        serde_json::to_writer(&mut *out, transaction)?;
+    }
+    out.push(b'}');
+    Ok(())
 }
 
-pub(super) fn read(line: &[u8]) -> Result<Record, String> {
+fn schema(Framed { schema_id, meaning }: &Framed) -> String {
+    match meaning {
+        Meaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
+        Meaning::Decoded { format, json } => format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json}}}"#),
+        Meaning::Undecoded(why) => format!(r#"{{"id":{schema_id},"error":{}}}"#, serde_json::Value::from(why.as_str())),
+    }
+}
+
+pub fn read(line: &[u8]) -> Result<Record, String> {
     // The caller names the line of the input, and the parser knows only this one.
     let explain = |error: serde_json::Error| error.to_string().replace(" at line 1 column ", " at column ");
     let JsonRecord { timestamp_unix_ms, key, value, headers, .. } = serde_json::from_slice(line).map_err(explain)?;

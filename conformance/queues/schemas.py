@@ -1,0 +1,111 @@
+"""Values from Confluent's serializers, with their schemas in Apicurio Registry."""
+
+import importlib
+import json
+import os
+import sys
+from datetime import UTC, datetime
+from decimal import Decimal
+from pathlib import Path
+
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.schema_registry.json_schema import JSONSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+from frameworks.apicurio import Registry
+from frameworks.broker import Broker, Record
+from frameworks.scenarios import WORK, check, same, until
+from google.protobuf.json_format import ParseDict
+from grpc_tools import protoc
+from operator_tools import console, oncelog
+
+ORDER = {"id": 2**62 + 1, "tags": ["a", "Größe"], "customer": {"name": "Zoë"}, "counts": {"x": 1}, "paid": True}
+DEEP = 5_000
+PROTO_FILES = {
+    "customer.proto": 'syntax = "proto3"; package shop; message Customer { string name = 1; }',
+    "order.proto": """syntax = "proto3"; package shop; import "customer.proto"; import "google/protobuf/timestamp.proto";
+        message Other { string unused = 1; }
+        message Order { int64 id = 1; repeated string tags = 2; Customer customer = 3; map<string, int32> counts = 4;
+                        bool paid = 5; google.protobuf.Timestamp at = 6; Order earlier = 7; }""",
+}
+AT = "2026-12-24T18:00:00Z"
+
+
+def referring(client, kind, name, referred, main):
+    client.register_schema(f"{kind}-customer", Schema(json.dumps(referred), kind))
+    return Schema(json.dumps(main), kind, [SchemaReference(name, f"{kind}-customer", 1)])
+
+
+def avro(client, context):
+    """Like the other two, it returns a value, what that means, and a value that is nested too deeply."""
+    customer = {"type": "record", "name": "Customer", "fields": [{"name": "name", "type": "string"}]}
+    types = {
+        "earlier": ["null", "Order"], "id": "long", "tags": {"type": "array", "items": "string"},
+        "customer": "Customer", "counts": {"type": "map", "values": "int"}, "paid": "boolean",
+        "at": {"type": "long", "logicalType": "timestamp-millis"},
+        "amount": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2},
+    }  # fmt: skip
+    order = {"type": "record", "name": "Order", "fields": [{"name": name, "type": it} for name, it in types.items()]}
+    sent = {**ORDER, "earlier": None, "at": datetime(2026, 12, 24, 18, tzinfo=UTC), "amount": Decimal("-12.30")}
+    value = AvroSerializer(client, referring(client, "AVRO", "Customer", customer, order))(sent, context)
+    return value, {**sent, "at": AT, "amount": "-12.30"}, value[:5] + b"\x02" * DEEP + b"\0" + value[6:] * (DEEP + 1)
+
+
+def json_schema(client, context):
+    customer = {"type": "object", "title": "Customer", "properties": {"name": {"type": "string"}}}
+    order = {"type": "object", "title": "Order", "properties": {"customer": {"$ref": "customer.json"}}}
+    value = JSONSerializer(referring(client, "JSON", "customer.json", customer, order), client)(ORDER, context)
+    return value, ORDER, value[:5] + b"[" * DEEP + b"]" * DEEP
+
+
+def protobuf(client, context):
+    for name, text in PROTO_FILES.items():
+        (WORK / name).write_text(text)
+    known = Path(protoc.__file__).parent / "_proto"
+    same("protoc", 0, protoc.main(["protoc", f"-I{WORK}", f"-I{known}", f"--python_out={WORK}", *PROTO_FILES]))
+    sys.path.append(str(WORK))
+    order = importlib.import_module("order_pb2").Order
+    value = ProtobufSerializer(order, client)(ParseDict({**ORDER, "at": AT}, order()), context)
+    nested = b""
+    for _ in range(DEEP):
+        nested = bytes([0x3A, len(nested) & 0x7F | 0x80, len(nested) >> 7 & 0x7F | 0x80, len(nested) >> 14]) + nested
+    # The schema id is followed by the path of the message in its file, here in two bytes.
+    return value, {**ORDER, "at": AT}, value[:7] + nested
+
+
+def schemas(_):
+    storage = Broker("registry-storage")
+    storage.start()
+    registry = Registry(Path(os.environ["APICURIO"]), storage.address)
+    registry.start()
+    broker = Broker("schemas", [f"console.schema_registry={registry.url}"])
+    broker.start()
+    client, formats = SchemaRegistryClient({"url": registry.url}), {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
+    for name, make in formats.items():
+        topic = make.__name__
+        value, meaning, deep = make(client, SerializationContext(topic, MessageField.VALUE))
+        flawed = {"cut off": value[:-3], "nested deeper": deep, "larger than 1 MiB": value + bytes(1 << 20)}
+        broker.create(topic, 1, {"max.message.bytes": "2000000"})
+        for bytes_ in (value, *flawed.values()):
+            broker.write(topic, [Record(0, None, bytes_)], settings={"message.max.bytes": 2_000_000})
+
+        def page(query="", topic=topic):
+            items = console(broker, f"topics/{topic}/records?from=oldest&view=committed{query}")["items"]
+            return [item["value"]["schema"] for item in items]
+
+        until(f"the console has the schema of {topic}", lambda: "not answered yet" not in str(page()))
+        shown, *others = page()
+        same(f"{name} in the console", (name, meaning), (shown["format"], shown["decoded"] and json.loads(shown["decoded"]["text"])))
+        printed, *labels = oncelog(broker, "consume", topic, "--schema-registry", registry.url).splitlines()
+        same(f"{name} from consume", meaning, json.loads(printed))
+        for why, schema, label in zip(flawed, others, labels, strict=True):
+            check(why in schema["error"] and why in label, f"{name}, {why}: {schema}, {label}")
+        # Only the decoded value has this number as text.
+        same(f"{name} in a search", [shown], page(f"&search=id%22:{ORDER['id']}")[:1])
+    registry.kill()
+    labels = oncelog(broker, "consume", "avro", "--schema-registry", registry.url).splitlines()
+    check(len(labels) == 4 and "cannot be reached" in labels[0], f"without the registry: {labels}")
+    broker.kill()
+    storage.kill()
+    return f"{', '.join(formats)} are shown as they were sent; truncated, deep and large values get their reasons"

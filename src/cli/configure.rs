@@ -1,0 +1,92 @@
+//! Changes the settings of a topic or a group.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::broker::explain;
+use super::table::{done, escape};
+use super::values;
+use crate::client::{Cluster, Configured, SettingOrigin};
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct Changes {
+    /// The settings to change
+    #[arg(value_name = "KEY=VALUE", value_parser = values::setting, required_unless_present = "remove")]
+    pub settings: Vec<(String, String)>,
+    /// Remove the override of KEY, so that the broker's default applies; may be repeated
+    #[arg(long, value_name = "KEY")]
+    pub remove: Vec<String>,
+}
+
+/// `not_set` lists the `--remove` keys that had no override.
+#[derive(Serialize)]
+struct Altered<'a> {
+    #[serde(flatten)]
+    of: Named<'a>,
+    action: &'static str,
+    set: Vec<&'a str>,
+    removed: Vec<&'a str>,
+    not_set: Vec<&'a str>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Named<'a> {
+    Topic(&'a str),
+    Group(&'a str),
+}
+
+const fn word(of: Configured) -> &'static str {
+    match of {
+        Configured::Topic => "topic",
+        Configured::Group => "group",
+    }
+}
+
+impl Changes {
+    pub(super) async fn apply(
+        &self,
+        cluster: &mut Cluster,
+        of: Configured,
+        name: &str,
+        as_json: bool,
+    ) -> Result<String, String> {
+        let (removed, not_set) = self.removable(cluster, of, name).await?;
+        let set = self.settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
+        let changes: Vec<_> = set.chain(self.remove.iter().map(|key| (key.as_str(), None))).collect();
+        cluster.alter_settings(of, name, &changes).await.map_err(|failure| explain(word(of), name, &failure))?;
+        let (subject, none) = (format!("{} {}", word(of), escape(name)), not_set.join(" or "));
+        let is_changed = !(self.settings.is_empty() && removed.is_empty());
+        let sentence = if none.is_empty() {
+            format!("{subject} has its new settings")
+        } else if is_changed {
+            format!("{subject} has its new settings; it had no {none} of its own")
+        } else {
+            format!("nothing is changed: {subject} has no {none} of its own")
+        };
+        let action = if is_changed { "changed" } else { "unchanged" };
+        let set = self.settings.iter().map(|(key, _)| key.as_str()).collect();
+        let of = if of == Configured::Topic { Named::Topic(name) } else { Named::Group(name) };
+        done(as_json, &Altered { of, action, set, removed, not_set }, &sentence)
+    }
+
+    /// Splits `remove` into the keys that are overridden and those that are not. Unknown keys are rejected here, because
+    /// brokers silently accept their removal.
+    async fn removable(
+        &self,
+        cluster: &mut Cluster,
+        of: Configured,
+        name: &str,
+    ) -> Result<(Vec<&str>, Vec<&str>), String> {
+        if self.remove.is_empty() {
+            return Ok((Vec::new(), Vec::new()));
+        }
+        let found = cluster.settings_of(of, name).await.map_err(|failure| explain(word(of), name, &failure))?;
+        if let Some(key) = self.remove.iter().find(|key| found.iter().all(|setting| setting.name != **key)) {
+            return Err(format!("nothing is changed: {}s have no setting {key:?}", word(of)));
+        }
+        let is_set =
+            |key: &&str| found.iter().any(|setting| setting.name == *key && setting.source == SettingOrigin::Topic);
+        Ok(self.remove.iter().map(String::as_str).partition(is_set))
+    }
+}

@@ -1,0 +1,187 @@
+//! Formats records and writes them to standard output. It blocks, both on the output and on the schema registry.
+
+use std::io::{self, IsTerminal, Write};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::cli::table::escape;
+use crate::client::{ClientError, PartitionName, decompress};
+use crate::config::{ConfigError, SchemaRegistry};
+use crate::payload::json_line::{self, Transaction};
+use crate::payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
+
+/// Text is written when there is this much, and at the end of each piece.
+const WRITE_BYTES: usize = 64 << 10;
+const SCHEMA_CACHE_BYTES: usize = 16 << 20;
+/// How long one piece waits for schemas. It outlasts a lookup.
+const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
+
+#[derive(Debug, thiserror::Error)]
+pub(in crate::cli) enum Stop {
+    #[error("{0}")]
+    Client(#[from] ClientError),
+    #[error("cannot write to standard output: {0}")]
+    Output(#[from] io::Error),
+}
+
+/// What the settings say about a schema registry.
+pub enum Registered {
+    At(SchemaRegistry),
+    Absent,
+    Unknown(ConfigError),
+    Unwanted,
+}
+
+impl Registered {
+    pub(in crate::cli) fn of(found: Option<SchemaRegistry>) -> Self {
+        found.map_or(Self::Absent, Self::At)
+    }
+}
+
+pub(in crate::cli) enum Form {
+    /// A null key or value is printed like an empty one. Only JSON tells them apart.
+    Text {
+        key_separator: Option<String>,
+    },
+    Json,
+}
+
+/// Records of one partition that are printed together.
+pub(in crate::cli) struct Piece {
+    pub(in crate::cli) part: PartitionName,
+    pub(in crate::cli) batches: Vec<Bytes>,
+    /// Only these offsets of the batches are printed.
+    pub(in crate::cli) offsets: Range<i64>,
+    pub(in crate::cli) grouping: Grouping,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum Grouping {
+    None,
+    WithoutTransaction,
+    In(Transaction),
+}
+
+/// How far the printing of a piece has come.
+pub(in crate::cli) struct Printed {
+    /// Everything below this offset is written, or was left out on purpose.
+    pub(in crate::cli) next: i64,
+    pub(in crate::cli) records: u64,
+}
+
+pub(in crate::cli) struct Output {
+    form: Form,
+    registry: Option<Arc<Registry>>,
+    search: Search,
+    /// Whether a value that is not decoded is replaced by a label. A pipe gets the stored bytes unless a registry is set.
+    has_labels: bool,
+    /// What standard error is told once, when the first value with a schema id comes.
+    advice: Option<String>,
+    /// What the last heading was for.
+    heading: Option<(PartitionName, Grouping)>,
+    text: Vec<u8>,
+}
+
+impl Output {
+    pub(in crate::cli) fn new(form: Form, registered: Registered, search: &str) -> Result<Self, String> {
+        let has_labels = matches!(registered, Registered::At(_)) || io::stdout().is_terminal();
+        let (registry, has_labels, advice) = match registered {
+            Registered::At(settings) => {
+                (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), has_labels, None)
+            }
+            Registered::Absent => (None, has_labels, Some("--schema-registry URL decodes it".to_owned())),
+            Registered::Unknown(error) => (None, has_labels, Some(format!("it is not decoded: {error}"))),
+            Registered::Unwanted => (None, false, None),
+        };
+        let advice = advice.filter(|_| !matches!(form, Form::Json));
+        Ok(Self { form, registry, search: Search::new(search), has_labels, advice, heading: None, text: Vec::new() })
+    }
+
+    /// Prints up to `max_records` on a thread that may block. The runtime must keep running, for the registry's sake.
+    pub(in crate::cli) fn print(
+        mut self,
+        piece: Piece,
+        max_records: u64,
+    ) -> tokio::task::JoinHandle<(Self, Printed, Result<(), Stop>)> {
+        tokio::task::spawn_blocking(move || {
+            let mut printed = Printed { next: piece.offsets.start, records: 0 };
+            let result = self.print_now(&piece, max_records, &mut printed);
+            (self, printed, result)
+        })
+    }
+
+    fn print_now(&mut self, piece: &Piece, max_records: u64, printed: &mut Printed) -> Result<(), Stop> {
+        let (mut decoder, mut end) = (Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE), piece.offsets.end);
+        'batches: for batch in &piece.batches {
+            for record in decompress(batch, usize::MAX)?.records() {
+                let record = record.map_err(ClientError::from)?;
+                if record.offset >= end || printed.records == max_records {
+                    end = end.min(record.offset);
+                    break 'batches;
+                }
+                let shown = (record.offset >= piece.offsets.start).then(|| decoder.show(&record));
+                let Some(shown) = shown.filter(|shown| self.search.matches(shown)) else { continue };
+                self.format(piece, &shown)?;
+                printed.records += 1;
+                if self.text.len() >= WRITE_BYTES {
+                    self.write()?;
+                    printed.next = record.offset + 1;
+                }
+            }
+        }
+        self.write()?;
+        printed.next = printed.next.max(end);
+        Ok(())
+    }
+
+    fn write(&mut self) -> io::Result<()> {
+        let (mut out, text) = (io::stdout().lock(), std::mem::take(&mut self.text));
+        out.write_all(&text).and_then(|()| out.flush())
+    }
+
+    fn format(&mut self, Piece { part, grouping, .. }: &Piece, shown: &Shown<'_>) -> io::Result<()> {
+        let transaction = if let Grouping::In(transaction) = grouping { Some(transaction) } else { None };
+        let Form::Text { key_separator } = &self.form else {
+            json_line::write((&part.topic, part.index), shown, transaction, &mut self.text)?;
+            return writeln!(self.text);
+        };
+        if *grouping != Grouping::None
+            && self.heading.as_ref().is_none_or(|(last, was)| (last, was) != (part, grouping))
+        {
+            self.heading = Some((part.clone(), *grouping));
+            let what = transaction.map_or_else(|| "without a transaction".to_owned(), describe);
+            writeln!(self.text, "# {}-{}: {what}", escape(&part.topic), part.index)?;
+        }
+        let key = key_separator.as_deref().map(|separator| (shown.record.key, &shown.key, separator));
+        for (bytes, framed, after) in key.into_iter().chain([(shown.record.value, &shown.value, "\n")]) {
+            let bytes = bytes.unwrap_or_default();
+            if let Some((framed, advice)) = framed.as_ref().and_then(|framed| Some((framed, self.advice.take()?))) {
+                writeln!(io::stderr(), "oncelog: a record seems to have the schema id {}; {advice}", framed.schema_id)?;
+            }
+            match framed.as_ref().filter(|_| self.has_labels) {
+                Some(framed) => self.text.extend_from_slice(label(framed, bytes.len()).as_bytes()),
+                None => self.text.extend_from_slice(bytes),
+            }
+            self.text.extend_from_slice(after.as_bytes());
+        }
+        Ok(())
+    }
+}
+
+fn label(Framed { schema_id, meaning }: &Framed, bytes: usize) -> String {
+    match meaning {
+        Meaning::Decoded { json, .. } => json.clone(),
+        Meaning::Unknown => format!("(schema {schema_id}, {bytes} bytes)"),
+        Meaning::Undecoded(why) => {
+            format!("(schema {schema_id}, {bytes} bytes, not decoded: {})", why.replace(char::is_control, " "))
+        }
+    }
+}
+
+fn describe(Transaction { producer_id, first_offset, marker_offset, state }: &Transaction) -> String {
+    let marker = marker_offset.map(|offset| format!(", marker at {offset}")).unwrap_or_default();
+    format!("{state} transaction of producer {producer_id}, from offset {first_offset}{marker}")
+}

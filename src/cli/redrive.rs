@@ -1,0 +1,77 @@
+//! `oncelog group redrive`: sends a share group's dead letters back, on any Kafka broker.
+
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::Instant;
+
+use super::broker::{BrokerArgs, block_on};
+use super::table::{done, escape};
+use crate::client::redrive::{self, Mode, RedriveError, Redriven};
+
+const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
+/// What is sent by then is committed, well before the transaction's timeout.
+const SEND_TIME: Duration = Duration::from_secs(40);
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+pub struct Redrive {
+    /// The group id
+    #[arg(value_name = "GROUP")]
+    name: String,
+    /// Read the letters from TOPIC (default: the group's dead-letter topic)
+    #[arg(long, value_name = "TOPIC")]
+    from: Option<String>,
+    /// Take at most N letters
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max_records: Option<u64>,
+    /// Pass over letters without a copy whose records are deleted (default: fail)
+    #[arg(long)]
+    skip_lost: bool,
+    /// Only count what would be sent back
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Redrive {
+    /// `--timeout-s` limits each request, because the whole may take longer.
+    pub(super) fn run(&self, broker: &BrokerArgs, as_json: bool) -> Result<String, String> {
+        let sent = block_on(async {
+            let plan = redrive::Redrive {
+                group: &self.name,
+                topic: self.from.as_deref(),
+                mode: if self.dry_run { Mode::Count } else { Mode::Send },
+                skips_lost: self.skip_lost,
+                max_records: self.max_records.unwrap_or(u64::MAX),
+                until: Instant::now() + SEND_TIME,
+                timeout_ms: TRANSACTION_TIMEOUT_MS,
+                max_batch_bytes: usize::MAX,
+            };
+            Box::pin(plan.run(broker.connect(broker.timeout).await?)).await.map_err(|failure| match failure {
+                RedriveError::NoTopic => format!("{failure}: name the topic with --from"),
+                RedriveError::Lost(..) => format!("{failure} (--skip-lost)"),
+                RedriveError::Client(_) | RedriveError::Undecided(..) | RedriveError::Unconfirmed(_) => {
+                    failure.to_string()
+                }
+            })
+        })??;
+        done(as_json, &sent, &self.sentences(&sent))
+    }
+
+    fn sentences(&self, sent: &Redriven) -> String {
+        let records = if sent.records == 1 { "1 record".to_owned() } else { format!("{} records", sent.records) };
+        let verb = if self.dry_run { "would be sent back" } else { "sent back in one transaction" };
+        let notes = [
+            (sent.from_copies, "deleted, and sent from their copies, without headers"),
+            (sent.lost, "deleted, and lost, because their letters have no copies"),
+            (sent.aborted, "aborted by their producers, and not sent"),
+        ];
+        let mut lines = vec![match sent.records {
+            0 => format!("{} has no record of group {} to send back", escape(&sent.topic), escape(&self.name)),
+            _ => format!("{records} from {} {verb}", escape(&sent.topic)),
+        }];
+        lines.extend(notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{note}: {count}")));
+        lines.extend(sent.has_more.then(|| "more letters may be left: run the command again".to_owned()));
+        lines.join("\n")
+    }
+}

@@ -1,0 +1,119 @@
+//! `oncelog txn show --record`: everything that one transaction has written.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::{Txn, partition_name, producer};
+use crate::cli::broker::{BrokerArgs, Offsets, block_on};
+use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
+use crate::cli::table::{escape, table, with_header};
+use crate::client::{Cluster, Isolation, PartitionName};
+use crate::config::{Config, Environment, Flags, HostPort};
+use crate::http::v1::{SentOffset, WholeTransaction, WrittenPartition};
+use crate::payload::json_line::Transaction;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordArg {
+    topic: String,
+    partition: u32,
+    offset: u64,
+}
+
+pub(super) fn record(text: &str) -> Result<RecordArg, String> {
+    let parsed = || {
+        let (topic, (partition, offset)) =
+            text.split_once(':').and_then(|(topic, rest)| Some((topic, rest.split_once(':')?)))?;
+        Some(RecordArg { topic: topic.to_owned(), partition: partition.parse().ok()?, offset: offset.parse().ok()? })
+    };
+    parsed().ok_or_else(|| "write TOPIC:PARTITION:OFFSET, such as orders:0:17".to_owned())
+}
+
+impl RecordArg {
+    pub(super) fn path(&self) -> String {
+        let Self { topic, partition, offset } = self;
+        let topic = utf8_percent_encode(topic, NON_ALPHANUMERIC);
+        format!("/v1/transaction-of-record?topic={topic}&partition={partition}&offset={offset}")
+    }
+}
+
+pub(super) fn describe(txn: &WholeTransaction) -> String {
+    let began =
+        jiff::Timestamp::from_millisecond(txn.began_unix_ms).map_or_else(|_| "-".to_owned(), |time| time.to_string());
+    let facts = [
+        ("transactional id", escape(&txn.transactional_id)),
+        ("state", escape(&txn.state)),
+        ("producer", producer(txn.producer_id, txn.producer_epoch)),
+        ("began", began),
+    ];
+    let written = |it: &WrittenPartition| {
+        vec![format!("{}-{}", escape(&it.topic), it.partition), it.records.to_string(), offsets(it)]
+    };
+    let mut parts = vec![
+        table(&facts.map(|(name, value)| vec![name.to_owned(), value])),
+        with_header(&["PARTITION", "RECORDS", "OFFSETS"], txn.partitions.iter().map(written)),
+    ];
+    let sent = |it: &SentOffset| vec![escape(&it.group_id), partition_name(&it.location), it.offset.to_string()];
+    let offset = if txn.state == "committed" { "COMMITTED OFFSET" } else { "OFFSET, NOT COMMITTED" };
+    parts.extend(
+        (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),
+    );
+    let cut = "this may not be all: it began before the broker started, or is larger than the history keeps\n";
+    parts.extend((!txn.is_complete).then(|| cut.to_owned()));
+    parts.join("\n")
+}
+
+fn offsets(written: &WrittenPartition) -> String {
+    let range = |[first, last]: &[i64; 2]| if first == last { first.to_string() } else { format!("{first}-{last}") };
+    match &written.ranges {
+        Some(ranges) => ranges.iter().map(range).collect::<Vec<_>>().join(" "),
+        None => format!("between {} and {}", written.first_offset, written.last_offset),
+    }
+}
+
+/// Prints the description and then the records. With `--json`, it prints only the records, as `oncelog consume` does.
+pub(super) fn print_records(
+    args: &Txn,
+    bootstrap: &[HostPort],
+    txn: &WholeTransaction,
+    flags: &Flags,
+) -> Result<(), String> {
+    let registry =
+        Config::schema_registry(flags, &Environment::of_process()).map_or_else(Registered::Unknown, Registered::of);
+    let form = if args.json { Form::Json } else { Form::Text { key_separator: Some("\t".to_owned()) } };
+    let broker =
+        BrokerArgs { bootstrap: bootstrap.to_vec(), timeout: REQUEST_TIMEOUT, credentials: args.credentials.clone() };
+    let heading = if args.json { String::new() } else { describe(txn) + "\n" };
+    block_on(async {
+        let (mut cluster, output) = (broker.connect(REQUEST_TIMEOUT).await?, Output::new(form, registry, "")?);
+        match print(&mut cluster, output, &heading, txn).await {
+            Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            printed => printed.map_err(|stop| stop.to_string()),
+        }
+    })?
+}
+
+async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &WholeTransaction) -> Result<(), Stop> {
+    io::stdout().write_all(heading.as_bytes())?;
+    let state = ["committed", "aborted"].into_iter().find(|state| *state == txn.state).unwrap_or("open");
+    for written in &txn.partitions {
+        let (part, mut left) =
+            (PartitionName::new(&written.topic, written.partition), written.first_offset..written.last_offset + 1);
+        let transaction =
+            Transaction { producer_id: txn.producer_id, first_offset: left.start, marker_offset: None, state };
+        while !left.is_empty() {
+            let from = Offsets::from([(part.clone(), left.start)]);
+            let Some(read) = cluster.read(&from, Isolation::ReadUncommitted, FETCH_WAIT).await?.pop() else { continue };
+            left.start = read.next;
+            let printing = output.print(Piece::of_transaction(read, transaction, left.end), u64::MAX);
+            let written;
+            (output, _, written) = printing.await.map_err(io::Error::other)?;
+            written?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,326 @@
+//! Sends a share group's dead letters back to the partitions that their records came from (G-709).
+//!
+//! One transaction writes the records and commits how far the letters are read, so each letter is sent back once. The
+//! transactional id and the group that holds this position are both `GROUP.redrive`.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::Instant;
+
+use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
+use crate::engine::batch::contents::StoredRecord;
+use crate::engine::group::share::letters::{
+    GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, TOPIC_CONFIG, TOPIC_HEADER, stand_in_key,
+};
+use crate::engine::{SortedMap, sort_by_key};
+
+/// Records are sent in batches of about this size.
+const BATCH_BYTES: usize = 64 << 10;
+/// How many bytes of letters are held before their records are sent.
+const LETTER_BYTES: usize = 1 << 20;
+/// A record that is this much newer than its letter is another one, in a topic that was created again.
+const CLOCK_SKEW_MS: i64 = 60_000;
+const OFFSET_OUT_OF_RANGE: i16 = 1;
+const MESSAGE_TOO_LARGE: i16 = 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Changes nothing, and counts lost records instead of failing.
+    Count,
+    Send,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Redrive<'a> {
+    pub group: &'a str,
+    /// Without it, the group's dead-letter topic is read.
+    pub topic: Option<&'a str>,
+    pub mode: Mode,
+    pub skips_lost: bool,
+    pub max_records: u64,
+    /// No more letters are read after this time.
+    pub until: Instant,
+    pub timeout_ms: i32,
+    /// The limit on a fetched batch after decompression.
+    pub max_batch_bytes: usize,
+}
+
+#[derive(Debug, Default, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON output")]
+pub struct Redriven {
+    pub dry_run: bool,
+    pub topic: String,
+    pub records: u64,
+    /// How many of `records` were deleted, and are sent from the copies in their letters, without headers.
+    pub from_copies: u64,
+    /// Letters without a copy whose records are deleted.
+    pub lost: u64,
+    /// Letters of records that were aborted. Sending those would show them to `read_committed` consumers.
+    pub aborted: u64,
+    /// Whether a limit left letters unread.
+    pub has_more: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RedriveError {
+    #[error("nothing was sent back: {0}")]
+    Client(#[from] ClientError),
+    #[error("the group has no {TOPIC_CONFIG}")]
+    NoTopic,
+    #[error(
+        "nothing was sent back: offset {2} of {0}-{1} is deleted, and its letter has no copy; skip lost records to go on"
+    )]
+    Lost(String, i32, i64),
+    #[error(
+        "nothing was sent back: offset {2} of {0}-{1} waits for an open transaction; try again when that has ended"
+    )]
+    Undecided(String, i32, i64),
+    #[error("it is not known whether the records were sent back, and repeating it is safe: {0}")]
+    Unconfirmed(ClientError),
+}
+
+/// What a letter says about its record.
+struct Letter {
+    offset: i64,
+    written_ms: i64,
+    copy: Option<Record>,
+}
+
+/// A redrive in progress.
+struct Run<'a> {
+    plan: Redrive<'a>,
+    producer: Producer,
+    done: Redriven,
+    /// The letters whose records are not sent yet, by the partition of those records.
+    letters: SortedMap<PartitionName, Vec<Letter>>,
+    letter_bytes: usize,
+    taken: u64,
+    batch: Vec<Record>,
+    batch_bytes: usize,
+}
+
+impl Redrive<'_> {
+    pub async fn run(self, mut cluster: Cluster) -> Result<Redriven, RedriveError> {
+        let topic = match self.topic {
+            Some(topic) => topic.to_owned(),
+            None => {
+                let named = cluster.group_settings(self.group).await?.into_iter().find(|it| it.name == TOPIC_CONFIG);
+                named.and_then(|it| it.value).filter(|name| !name.is_empty()).ok_or(RedriveError::NoTopic)?
+            }
+        };
+        let (id, parts) = (format!("{}.redrive", self.group), cluster.topic(&topic).await?.parts().collect::<Vec<_>>());
+        // This ends an earlier redrive, so the position that is read next is final.
+        let producer = match self.mode {
+            Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,
+            Mode::Count => Producer::plain(cluster),
+        };
+        let (done, letters) =
+            (Redriven { dry_run: self.mode == Mode::Count, topic, ..Redriven::default() }, SortedMap::new());
+        let mut run =
+            Run { plan: self, producer, done, letters, letter_bytes: 0, taken: 0, batch: Vec::new(), batch_bytes: 0 };
+        match Box::pin(run.send_all(&id, &parts)).await {
+            Ok(true) => run.producer.end(true).await.map_err(RedriveError::Unconfirmed)?,
+            Ok(false) => {}
+            Err(failure) => {
+                if run.producer.is_in_transaction() {
+                    // If this fails too, the broker aborts the transaction at its timeout.
+                    drop(run.producer.end(false).await);
+                }
+                return Err(failure);
+            }
+        }
+        Ok(run.done)
+    }
+}
+
+impl Run<'_> {
+    /// Returns whether there is a transaction to commit.
+    async fn send_all(&mut self, id: &str, parts: &[PartitionName]) -> Result<bool, RedriveError> {
+        let cluster = self.producer.cluster();
+        let positions = cluster.all_committed(id).await?;
+        let starts = cluster.offsets(parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        let mut moved = Vec::new();
+        for (part, end) in cluster.offsets(parts, Isolation::ReadCommitted, OffsetSpec::End).await? {
+            let from = positions.get(&part).max(starts.get(&part)).copied().unwrap_or(0);
+            let reached = self.read_letters(&part, from..end).await?;
+            self.done.has_more |= reached < end;
+            moved.extend((reached > from).then_some((part, reached)));
+        }
+        self.send_letters().await?;
+        let commits = self.plan.mode == Mode::Send && !moved.is_empty();
+        if commits {
+            self.producer.send_offsets(id, None, &moved).await?;
+        }
+        Ok(commits)
+    }
+
+    fn is_at_limit(&self) -> bool {
+        self.taken >= self.plan.max_records || Instant::now() >= self.plan.until
+    }
+
+    /// Returns the offset of the first letter that it has not taken.
+    async fn read_letters(&mut self, part: &PartitionName, mut left: Range<i64>) -> Result<i64, RedriveError> {
+        while !left.is_empty() && !self.is_at_limit() {
+            let Some(read) = self.fetch(part, left.start).await? else { continue };
+            for batch in &read.batches {
+                let contents = decompress(batch, self.plan.max_batch_bytes)?;
+                let records: Vec<_> = contents.records().collect::<Result<_, _>>().map_err(ClientError::from)?;
+                for record in records {
+                    if !left.contains(&record.offset) {
+                        continue;
+                    } else if self.is_at_limit() {
+                        return Ok(record.offset);
+                    }
+                    self.take(&record);
+                    if self.letter_bytes >= LETTER_BYTES {
+                        self.send_letters().await?;
+                    }
+                }
+            }
+            left.start = read.next.min(left.end);
+        }
+        Ok(left.start)
+    }
+
+    /// Returns `None` if a quota has held the records back.
+    async fn fetch(&mut self, part: &PartitionName, offset: i64) -> Result<Option<PartitionRead>, ClientError> {
+        let from = SortedMap::from([(part.clone(), offset)]);
+        Ok(self.producer.cluster().read(&from, Isolation::ReadCommitted, Duration::ZERO).await?.pop())
+    }
+
+    /// Ignores records that are not this group's letters, because groups may share a topic.
+    fn take(&mut self, record: &StoredRecord<'_>) -> Option<()> {
+        let bytes = |wanted: &str| record.headers().find(|(name, _)| *name == wanted.as_bytes())?.1;
+        let header = |wanted| bytes(wanted).and_then(|bytes| str::from_utf8(bytes).ok());
+        header(GROUP_HEADER).filter(|group| *group == self.plan.group)?;
+        let (topic, index) = (header(TOPIC_HEADER)?, header(PARTITION_HEADER)?.parse().ok()?);
+        let offset = header(OFFSET_HEADER)?.parse().ok()?;
+        let key = record.key.filter(|key| *key != stand_in_key(topic, index, offset));
+        let copy = key.or(record.value).map(|_| Record {
+            key: key.map(<[u8]>::to_vec),
+            headers: Vec::new(),
+            ..to_send(record)
+        });
+        let letter = Letter { offset, written_ms: record.timestamp, copy };
+        self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
+        (self.taken, self.letter_bytes) = (self.taken + 1, self.letter_bytes + record.size);
+        Some(())
+    }
+
+    async fn send_letters(&mut self) -> Result<(), RedriveError> {
+        self.letter_bytes = 0;
+        for (part, mut letters) in std::mem::take(&mut self.letters) {
+            sort_by_key(&mut letters, |letter| -letter.offset);
+            while let Some(first) = letters.last().map(|letter| letter.offset) {
+                match self.fetch(&part, first).await {
+                    Ok(Some(read)) => self.send_from(&read, &mut letters).await?,
+                    Ok(None) => {}
+                    Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
+                        self.send_next(&part, &mut letters, None).await?
+                    }
+                    Err(failure) => return Err(failure.into()),
+                }
+            }
+            self.flush(&part).await?;
+        }
+        Ok(())
+    }
+
+    /// Settles the letters whose records this fetch has or would have. The next letter is the last in `letters`.
+    async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
+        if read.next == read.from {
+            let end = self.producer.cluster().offset(&read.part, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+            if read.from < end {
+                return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
+            }
+            return self.send_next(&read.part, letters, None).await;
+        }
+        for batch in &read.batches {
+            if letters.last().is_none_or(|letter| letter.offset >= read.next) {
+                break;
+            }
+            let contents = decompress(batch, self.plan.max_batch_bytes)?;
+            let records: Vec<_> = contents.records().collect::<Result<_, _>>().map_err(ClientError::from)?;
+            for record in records {
+                self.settle_below(record.offset, read, letters).await?;
+                while letters.last().is_some_and(|letter| letter.offset == record.offset) {
+                    self.send_next(&read.part, letters, Some(&record)).await?;
+                }
+            }
+        }
+        self.settle_below(read.next, read, letters).await
+    }
+
+    /// The records of these letters are aborted, or compaction has removed them.
+    async fn settle_below(
+        &mut self,
+        end: i64,
+        read: &PartitionRead,
+        letters: &mut Vec<Letter>,
+    ) -> Result<(), RedriveError> {
+        while let Some(offset) = letters.last().map(|letter| letter.offset).filter(|offset| *offset < end) {
+            let at = read.hidden.partition_point(|head| head.header.next_offset() <= offset);
+            if read.hidden.get(at).is_some_and(|head| head.header.base_offset <= offset && !head.header.is_control()) {
+                letters.pop();
+                self.done.aborted += 1;
+            } else {
+                self.send_next(&read.part, letters, None).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the record of the next letter. It prefers the original, because a copy has no headers.
+    async fn send_next(
+        &mut self,
+        part: &PartitionName,
+        letters: &mut Vec<Letter>,
+        found: Option<&StoredRecord<'_>>,
+    ) -> Result<(), RedriveError> {
+        let Some(Letter { offset, written_ms, copy }) = letters.pop() else { return Ok(()) };
+        let original = found.filter(|record| match &copy {
+            Some(copy) => (record.key, record.value) == (copy.key.as_deref(), copy.value.as_deref()),
+            None => record.timestamp <= written_ms.saturating_add(CLOCK_SKEW_MS),
+        });
+        let Some(record) = original.map(to_send).or(copy) else {
+            self.done.lost += 1;
+            let may_skip = self.plan.skips_lost || self.plan.mode == Mode::Count;
+            return if may_skip { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) };
+        };
+        let bytes = original.map_or_else(|| record.key.iter().chain(&record.value).map(Vec::len).sum(), |it| it.size);
+        if self.batch_bytes + bytes > BATCH_BYTES {
+            self.flush(part).await?;
+        }
+        self.batch.push(record);
+        self.batch_bytes += bytes + size_of::<Record>();
+        self.done.records += 1;
+        self.done.from_copies += u64::from(original.is_none());
+        Ok(())
+    }
+
+    async fn flush(&mut self, part: &PartitionName) -> Result<(), ClientError> {
+        let batch = std::mem::take(&mut self.batch);
+        self.batch_bytes = 0;
+        if batch.is_empty() || self.plan.mode == Mode::Count {
+            return Ok(());
+        }
+        match self.producer.send(part, batch.clone()).await {
+            // The topic has taken each of these records before, but not together.
+            Err(failure) if failure.code() == Some(MESSAGE_TOO_LARGE) && batch.len() > 1 => {
+                for record in batch {
+                    self.producer.send(part, vec![record]).await?;
+                }
+                Ok(())
+            }
+            sent => sent.map(drop),
+        }
+    }
+}
+
+/// It gets a new timestamp, or retention might delete it before the group has seen it.
+fn to_send(record: &StoredRecord<'_>) -> Record {
+    let headers = record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect();
+    Record { key: record.key.map(<[u8]>::to_vec), value: record.value.map(<[u8]>::to_vec), headers, timestamp_ms: None }
+}

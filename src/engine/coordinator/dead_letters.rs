@@ -1,0 +1,124 @@
+//! The coordinator's part of dead letters: it knows which are owed, and stores each shipment before and after its append
+//! (G-709). The courier (`runtime/courier`) reads the records and writes the batches.
+
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::CoordinatorState;
+use super::offsets::OffsetKey;
+use super::share_fetches::ShareTurn;
+use crate::engine::catalog::Catalog;
+use crate::engine::group::share::letters::{LetterConfig, NoTopic, Origin};
+use crate::engine::group::share::{DeadRun, Fate, Shipment, Window};
+use crate::engine::{Producer, Refusal};
+
+/// The most letters in one batch, and the most ranges, which are stored with it.
+const MAX_LETTERS: i64 = if cfg!(simulator) { 3 } else { 500 };
+const MAX_RUNS: usize = 32;
+
+/// The next letters of one window.
+#[derive(Debug, Clone)]
+pub struct Owed {
+    pub key: OffsetKey,
+    pub origin: Origin,
+    pub config: Option<LetterConfig>,
+    pub catalog: Arc<Catalog>,
+    /// It must be sent again before `runs`, which include its own.
+    pub shipment: Option<Shipment>,
+    pub runs: Vec<DeadRun>,
+}
+
+/// What the courier reports about a window.
+#[derive(Debug, Clone)]
+pub enum LetterReport {
+    /// The batch may be appended once this is on disk.
+    Shipping(Shipment),
+    /// The batch of this producer is on disk.
+    Arrived(Producer),
+    /// The partition will never take the batch of this producer, so its letters need a new shipment.
+    Refused(Producer),
+    Undeliverable(Vec<DeadRun>, NoTopic),
+}
+
+/// Records that have become done after they were given up.
+#[derive(Debug, Clone)]
+pub struct Buried {
+    pub runs: Vec<DeadRun>,
+    /// `None` if their letters are written.
+    pub dropped: Option<NoTopic>,
+}
+
+impl CoordinatorState {
+    pub fn owes_letters(&self) -> bool {
+        !self.owing.is_empty()
+    }
+
+    /// Counts the records whose letters are not written yet.
+    pub fn owed_letters(&self) -> i64 {
+        self.owing.iter().filter_map(|key| self.windows.get(key)).map(|window| window.view(0).owed).sum()
+    }
+
+    /// Returns the letters of the first window after `after` that owes any.
+    pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<Owed> {
+        let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
+        self.owing.range((from, Bound::Unbounded)).find_map(|key| {
+            let (window, (topic, partition)) = (self.windows.get(key)?, self.catalog().part(key.1)?);
+            let mut room = MAX_LETTERS;
+            let within = |run: DeadRun| {
+                let end = run.offsets.end.min(run.offsets.start.saturating_add(room));
+                room = room.saturating_sub(end.saturating_sub(run.offsets.start));
+                Some(DeadRun { offsets: run.offsets.start..end, ..run }).filter(|run| !run.offsets.is_empty())
+            };
+            Some(Owed {
+                key: key.clone(),
+                origin: Origin { group: key.0.clone(), topic: topic.name.clone(), partition },
+                config: self.group_configs(&key.0).dead_letters(),
+                catalog: Arc::clone(self.catalog()),
+                shipment: window.shipment().cloned(),
+                runs: window.dead().take(MAX_RUNS).map_while(within).collect(),
+            })
+        })
+    }
+
+    /// # Errors
+    /// `InvalidRecordState` if the window has changed since the courier saw it, as after a reset of its start offset.
+    pub fn report_letters(
+        &mut self,
+        key: &OffsetKey,
+        report: &LetterReport,
+        turn: &mut ShareTurn<'_>,
+    ) -> Result<(), Refusal> {
+        let mut window = self.windows.get(key).ok_or(Refusal::InvalidRecordState)?.clone();
+        match (report, window.shipment().cloned()) {
+            (LetterReport::Shipping(shipment), None) if window.has_dead(&shipment.runs) => {
+                window.set_shipment(Some(shipment.clone()));
+            }
+            (LetterReport::Arrived(producer), Some(shipment)) if shipment.producer == *producer => {
+                window.set_shipment(None);
+                bury(key, &mut window, Buried { runs: shipment.runs, dropped: None }, turn);
+            }
+            (LetterReport::Refused(producer), Some(shipment)) if shipment.producer == *producer => {
+                window.set_shipment(None);
+            }
+            (LetterReport::Undeliverable(runs, why), None) if window.has_dead(runs) => {
+                bury(key, &mut window, Buried { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
+            }
+            (_, _) => return Err(Refusal::InvalidRecordState),
+        }
+        self.store_window(key.clone(), window, turn.now);
+        Ok(())
+    }
+
+    /// Drops what a group without a dead-letter topic has given up, in the step that gave it up.
+    pub(super) fn drop_unaddressed(&self, key: &OffsetKey, window: &mut Window, turn: &mut ShareTurn<'_>) {
+        if window.owes_letters() && window.shipment().is_none() && self.group_configs(&key.0).dead_letters().is_none() {
+            let runs = window.dead().collect();
+            bury(key, window, Buried { runs, dropped: Some(NoTopic::NotNamed) }, turn);
+        }
+    }
+}
+
+fn bury(key: &OffsetKey, window: &mut Window, buried: Buried, turn: &mut ShareTurn<'_>) {
+    window.bury(&buried.runs, if buried.dropped.is_some() { Fate::Dropped } else { Fate::Lettered });
+    turn.effects.buried.push((key.clone(), buried));
+}

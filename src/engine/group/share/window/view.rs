@@ -1,0 +1,46 @@
+//! What operators see of a window.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::{GivenUp, RecordState, Window, length};
+use crate::engine::{MemberId, Offset};
+
+/// Records that a member holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lock {
+    pub offsets: Range<Offset>,
+    pub member: MemberId,
+    /// Includes this delivery.
+    pub deliveries: i16,
+    pub until_mono_ms: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WindowView {
+    /// The number of locked records, and the first of their locks.
+    pub in_flight: i64,
+    pub locks: Vec<Lock>,
+    /// The number of records whose dead letters are not written yet.
+    pub owed: i64,
+    pub given_up: Arc<GivenUp>,
+}
+
+impl Window {
+    pub fn view(&self, max_locks: usize) -> WindowView {
+        let mut view = WindowView { in_flight: 0, locks: Vec::new(), owed: 0, given_up: Arc::clone(&self.given_up) };
+        for (offsets, state) in self.runs_in(self.start()..self.end) {
+            match *state {
+                RecordState::Acquired { deliveries, ref member, until_mono_ms } => {
+                    view.in_flight = view.in_flight.saturating_add(length(&offsets));
+                    if view.locks.len() < max_locks {
+                        view.locks.push(Lock { offsets, member: member.clone(), deliveries, until_mono_ms });
+                    }
+                }
+                RecordState::Dead { .. } => view.owed = view.owed.saturating_add(length(&offsets)),
+                RecordState::Available { .. } | RecordState::Done { .. } => {}
+            }
+        }
+        view
+    }
+}

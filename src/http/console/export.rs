@@ -1,0 +1,247 @@
+//! Writes a view of a topic as JSON Lines or CSV: one partition after another, each from its oldest record.
+//!
+//! An export holds one batch and two pieces of text at a time, and works for a tenth of the time at most.
+
+use std::ops::Range;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::{self, Sender};
+use tokio::time::{Instant, sleep};
+
+use super::parameters::{Rows, Start};
+use super::routes::{ReadRoute, get, read};
+use super::stream::Piece;
+use super::{ApiError, ApiReply, ApiResult, Console};
+use crate::engine::access::Operation;
+use crate::engine::batch::RecordsError;
+use crate::engine::batch::contents::Contents;
+use crate::engine::partition::Aborted;
+use crate::engine::{Offset, PartitionId, Refusal};
+use crate::http::Caller;
+use crate::payload::{Decoder, Search, csv, json_line};
+use crate::runtime::broker::Readable;
+use crate::runtime::readable::whole_bounds;
+
+pub(super) const MAX_EXPORTS: usize = 2;
+const PIECE_BYTES: usize = 128 << 10;
+/// Batch headers that are read at a time.
+const HEADS: usize = 128;
+/// After this much work, and at the end of a batch, an export pauses for `PAUSE_FACTOR` times as long.
+const SLICE: Duration = Duration::from_millis(10);
+const PAUSE_FACTOR: u32 = 9;
+/// A client that takes no piece for this long loses its export.
+const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long one slice waits for schemas. A file is not reloaded like a page, so it outlasts a lookup.
+const REGISTRY_PATIENCE: Duration = Duration::from_secs(6);
+
+pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
+    let format = given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines);
+    let (from, partition, rows) = (given.start()?, given.partition()?, given.filter_of_rows()?);
+    read(caller.needs_on_topic(Operation::Read, topic), console.export(topic, partition, from, rows, format, caller))
+})];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    JsonLines,
+    Csv,
+}
+
+impl FromStr for Format {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        match text {
+            "jsonl" => Ok(Self::JsonLines),
+            "csv" => Ok(Self::Csv),
+            _ => Err(()),
+        }
+    }
+}
+
+struct Export {
+    console: Arc<Console>,
+    runtime: Handle,
+    topic: String,
+    rows: Rows,
+    format: Format,
+    search: Search,
+    text: Vec<u8>,
+    pieces: Sender<Piece>,
+    /// The time that the current slice has waited for the client.
+    waited: Duration,
+}
+
+/// What remains to be written of one partition.
+struct Left {
+    index: i32,
+    part: PartitionId,
+    offsets: Range<Offset>,
+}
+
+impl Console {
+    async fn export(
+        self: &Arc<Self>,
+        topic: &str,
+        partition: Option<i32>,
+        from: Start,
+        rows: Rows,
+        format: Format,
+        caller: &Caller,
+    ) -> ApiResult {
+        let permit = Arc::clone(&self.exports).try_acquire_owned();
+        let permit = permit.map_err(|_| ApiError::unavailable("Two exports run already. Wait until one has ended."))?;
+        let mut view = Vec::new();
+        for (index, part) in self.parts(topic, partition)? {
+            let log = self.broker.readable(part).await?;
+            whole_bounds(&log.published)?;
+            view.push(Left { index, part, offsets: self.offsets_in_view(&from, &rows, index, &log).await? });
+        }
+        let (extension, kind, heading) = match format {
+            Format::JsonLines => ("jsonl", "application/jsonl", ""),
+            Format::Csv => ("csv", "text/csv; charset=utf-8", csv::HEADING),
+        };
+        let (sender, pieces) = mpsc::channel(1);
+        let export = Export {
+            console: Arc::clone(self),
+            runtime: Handle::current(),
+            topic: topic.to_owned(),
+            search: Search::new(&rows.search),
+            rows,
+            format,
+            text: heading.into(),
+            pieces: sender,
+            waited: Duration::ZERO,
+        };
+        let (caller, name) = (caller.clone(), topic.to_owned());
+        #[expect(clippy::disallowed_methods, reason = "it ends with its connection, which ends with the broker")]
+        tokio::spawn(async move {
+            if let Err(why) = export.run(view, caller).await {
+                tracing::warn!(topic = name, why = why.sentence, "an export of the console was not completed");
+            }
+            drop(permit);
+        });
+        Ok(ApiReply::Export { file_name: format!("{topic}.{extension}"), kind, pieces })
+    }
+}
+
+impl Export {
+    async fn run(mut self, view: Vec<Left>, mut caller: Caller) -> Result<(), ApiError> {
+        let console = Arc::clone(&self.console);
+        for mut left in view {
+            while !left.offsets.is_empty() && !self.pieces.is_closed() {
+                let log = console.broker.readable(left.part).await?;
+                caller = caller.renewed(&console.broker)?;
+                caller.needs_on_topic(Operation::Read, &self.topic)?;
+                let worked;
+                (worked, self, left) = console.blocking(move |_| (self.slice(&log, &mut left), self, left)).await?;
+                sleep(worked? * PAUSE_FACTOR).await;
+            }
+        }
+        for piece in [Some(self.text.into()), None] {
+            send(&self.pieces, piece).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the next batches, and returns how long it has worked. This function blocks.
+    fn slice(&mut self, log: &Readable, left: &mut Left) -> Result<Duration, ApiError> {
+        let (console, began) = (Arc::clone(&self.console), Instant::now());
+        let mut decoder = Decoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
+        self.waited = Duration::ZERO;
+        left.offsets.start = left.offsets.start.max(whole_bounds(&log.published)?.log_start);
+        while !left.offsets.is_empty() && self.worked(began, &decoder) < SLICE {
+            match self.write_batches(log, left, &mut decoder, began) {
+                // The next slice has a new view of the log.
+                Err(_) if log.was_compacted() || console.broker.log_start(left.part) > left.offsets.start => break,
+                written => written?,
+            }
+        }
+        Ok(self.worked(began, &decoder))
+    }
+
+    fn worked(&self, began: Instant, decoder: &Decoder) -> Duration {
+        began.elapsed().saturating_sub(self.waited + decoder.waited())
+    }
+
+    fn write_batches(
+        &mut self,
+        log: &Readable,
+        left: &mut Left,
+        decoder: &mut Decoder,
+        began: Instant,
+    ) -> Result<(), ApiError> {
+        let (broker, max_bytes) = (Arc::clone(&self.console.broker), self.console.scans.max_decompressed_bytes);
+        let heads = broker.batch_heads(log, &left.offsets, HEADS)?;
+        let end = heads.last().map_or(left.offsets.end, |last| last.header.next_offset());
+        let aborted = broker.aborted_in(log, &(left.offsets.start..end))?;
+        if log.was_compacted() {
+            return Err(Refusal::OffsetOutOfRange.into());
+        }
+        for head in heads {
+            let header = head.header;
+            let abort = aborted.iter().find(|txn| head.is_among(std::slice::from_ref(txn)));
+            let is_wanted = self.rows.producer.is_none_or(|id| id == header.producer_id);
+            if is_wanted && !header.is_control() && !(abort.is_some() && self.rows.only_committed) {
+                let unread = |why| unreadable(left.index, header.base_offset, why);
+                header.size().filter(|size| *size <= max_bytes).ok_or_else(|| unread(RecordsError::OverBudget))?;
+                let batch = broker.read_batch(log, &header)?;
+                self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, abort, left, decoder)?;
+            }
+            left.offsets.start = header.next_offset();
+            if self.worked(began, decoder) >= SLICE {
+                return Ok(());
+            }
+        }
+        left.offsets.start = end;
+        Ok(())
+    }
+
+    fn write_records(
+        &mut self,
+        batch: &Contents<'_>,
+        abort: Option<&Aborted>,
+        left: &mut Left,
+        decoder: &mut Decoder,
+    ) -> Result<(), ApiError> {
+        let transaction = abort.map(|txn| json_line::Transaction {
+            producer_id: txn.producer_id,
+            first_offset: txn.first_offset,
+            marker_offset: Some(txn.last_offset),
+            state: "aborted",
+        });
+        for record in batch.records() {
+            let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
+            let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&record)) else { continue };
+            match self.format {
+                _ if !self.search.matches(&shown) => {}
+                Format::Csv => csv::write(left.index, &shown, abort.is_some(), &mut self.text),
+                Format::JsonLines => {
+                    json_line::write((&self.topic, left.index), &shown, transaction.as_ref(), &mut self.text)
+                        .map_err(ApiError::internal)?;
+                    self.text.push(b'\n');
+                }
+            }
+            left.offsets.start = record.offset + 1;
+            if self.text.len() >= PIECE_BYTES {
+                let (began, piece) = (Instant::now(), std::mem::take(&mut self.text).into());
+                // The rest must not follow a piece that is lost.
+                let sent = self.runtime.block_on(send(&self.pieces, Some(piece)));
+                sent.inspect_err(|_| self.pieces = mpsc::channel(1).0)?;
+                self.waited += began.elapsed();
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn send(pieces: &Sender<Piece>, piece: Piece) -> Result<(), ApiError> {
+    pieces.send_timeout(piece, SEND_TIMEOUT).await.map_err(|_| ApiError::unavailable("The client has stopped reading."))
+}
+
+fn unreadable(partition: i32, offset: Offset, why: RecordsError) -> ApiError {
+    let flaw = if why == RecordsError::OverBudget { "is too large for the console" } else { "cannot be decompressed" };
+    ApiError::conflict(format!("The batch at offset {offset} of partition {partition} {flaw}. Use oncelog consume."))
+}

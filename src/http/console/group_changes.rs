@@ -1,0 +1,154 @@
+//! Resets, configures and deletes groups, and sends dead letters back.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Deserializer};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::routes::{Audit, ChangeRoute, change, on};
+use super::topic_changes::{Settings, written};
+use super::{ApiError, ApiResult, Console};
+use crate::client::redrive::{self, Redrive, RedriveError};
+use crate::engine::access::{Operation, ResourceType};
+use crate::engine::catalog::ResourceKind;
+use crate::engine::coordinator::offsets::OffsetReset;
+use crate::engine::{Offset, Refusal, SortedMap};
+use crate::http::Caller;
+use crate::runtime::readable::whole_bounds;
+
+/// A redrive commits what it has sent by then, so that the browser gets its answer.
+const REDRIVE_TIME: Duration = Duration::from_secs(8);
+
+pub(super) const CHANGES: &[ChangeRoute] = &[
+    on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
+        let reset: Reset = sent.json()?;
+        let targets: Vec<String> = reset.items.iter().map(ResetItem::target).collect();
+        let audit = Audit::new("reset offsets", id).details(&targets.join(", "));
+        let topics = reset.items.iter().try_for_each(|item| caller.needs_on_topic(Operation::Read, &item.topic));
+        let allowed = caller.needs(Operation::Read, ResourceType::Group, id).and(topics);
+        // A dry run changes nothing.
+        change(if reset.dry_run { audit.only_if_denied() } else { audit }, allowed, console.reset(id, reset))
+    }),
+    on("DELETE", "/v1/groups/{id}", |console, caller, [id, ..], sent| {
+        sent.no_fields()?;
+        let allowed = caller.needs(Operation::Delete, ResourceType::Group, id);
+        change(Audit::new("delete group", id), allowed, console.delete_group(id))
+    }),
+    on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
+        let settings: Settings = sent.json()?;
+        let audit = Audit::new("change group settings", id).details(&written(&settings));
+        let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id);
+        change(audit, allowed, console.configure(ResourceKind::GROUP, id, settings))
+    }),
+    on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
+        let asked: SendBack = sent.json()?;
+        let audit = Audit::new("redrive", id).details(if asked.skip_lost { "skipping lost records" } else { "all" });
+        // Kafka's requests check the other rights.
+        let allowed = caller.needs(Operation::DescribeConfigs, ResourceType::Group, id);
+        change(if asked.dry_run { audit.only_if_denied() } else { audit }, allowed, console.redrive(id, asked, caller))
+    }),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON request")]
+struct SendBack {
+    dry_run: bool,
+    #[serde(default)]
+    skip_lost: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Reset {
+    dry_run: bool,
+    items: Vec<ResetItem>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ResetItem {
+    topic: String,
+    partition: i32,
+    offset: Option<Offset>,
+    time_unix_ms: Option<i64>,
+    /// The offset that the group must currently have. If absent, any offset is replaced. If `null`, the group must have
+    /// none.
+    #[serde(default, deserialize_with = "present")]
+    expected: Option<Option<Offset>>,
+}
+
+fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<Offset>>, D::Error> {
+    Option::deserialize(from).map(Some)
+}
+
+impl ResetItem {
+    fn target(&self) -> String {
+        match self.offset {
+            Some(offset) => format!("{}-{} to {offset}", self.topic, self.partition),
+            None => format!("{}-{} to time {}", self.topic, self.partition, self.time_unix_ms.unwrap_or_default()),
+        }
+    }
+}
+
+impl Console {
+    async fn delete_group(&self, id: &str) -> ApiResult {
+        self.broker.delete_groups(vec![id.into()]).await?.pop().transpose()?;
+        self.done()
+    }
+
+    async fn redrive(&self, group: &str, SendBack { dry_run, skip_lost }: SendBack, caller: &Caller) -> ApiResult {
+        let _alone = self.redriving.try_lock().map_err(|_| ApiError::conflict("A redrive is running. Try again."))?;
+        let plan = Redrive {
+            group,
+            topic: None,
+            mode: if dry_run { redrive::Mode::Count } else { redrive::Mode::Send },
+            skips_lost: skip_lost,
+            max_records: u64::MAX,
+            until: Instant::now() + REDRIVE_TIME,
+            timeout_ms: self.transaction_timeout_ms(),
+            max_batch_bytes: self.scans.max_decompressed_bytes,
+        };
+        let (stream, serving) = self.connect_as(caller)?;
+        let sending = async { plan.run(super::send::client(stream).await?).await };
+        self.reply(tokio::join!(Box::pin(sending), serving).0?)
+    }
+
+    async fn reset(&self, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
+        let group = self.group(id).await?;
+        if group.reads.has_members {
+            return Err(Refusal::NonEmptyGroup.into());
+        }
+        let (mut resets, mut moved) = (SortedMap::new(), Vec::new());
+        for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
+            let part = self.part(&topic, partition)?;
+            let before = group.offsets.get(&part).map(|commit| commit.offset);
+            if expected.is_some_and(|expected| expected != before) {
+                return Err(Refusal::UnstableOffsetCommit.into());
+            }
+            let log = self.broker.readable(part).await?;
+            let bounds = whole_bounds(&log.published)?;
+            let offset = match (offset, time_unix_ms) {
+                (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),
+                (None, Some(unix_ms)) => self.offset_at(&log, unix_ms).await?,
+                _ => return Err(ApiError::invalid("Each item needs either offset or time_unix_ms.")),
+            };
+            if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
+                return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
+            }
+            moved.push(json!({ "topic": topic, "partition": partition, "offset": offset, "before": before }));
+        }
+        if !dry_run {
+            // The coordinator checks members and offsets once more, in the step that stores the new ones.
+            self.broker.reset_offsets(group.id, resets.into_values().collect()).await?;
+        }
+        self.reply(json!({ "dry_run": dry_run, "moved": moved }))
+    }
+}
+
+impl From<RedriveError> for ApiError {
+    fn from(failure: RedriveError) -> Self {
+        Self::conflict(format!("The redrive has failed: {failure}."))
+    }
+}

@@ -1,0 +1,64 @@
+//! Lists and changes the quotas of users and client ids.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
+use super::topic_changes::{Settings, size_bytes, written};
+use super::{ApiError, ApiResult, Console};
+use crate::engine::SortedMap;
+use crate::engine::access::Operation;
+use crate::engine::quota::{Entity, QuotaChange, Rates};
+use crate::http::Caller;
+use crate::http::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
+
+pub(super) const READS: &[ReadRoute] = &[get("/v1/quotas", |console, caller, _, given| {
+    let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
+    let list = async move { console.blocking(move |console| console.list_quotas(limit)).await? };
+    read(caller.needs_on_cluster(Operation::DescribeConfigs), list)
+})];
+
+pub(super) const CHANGES: &[ChangeRoute] = &[on("PATCH", "/v1/quotas", |console, caller, _, sent| {
+    let quota: Quota = sent.json()?;
+    let whose = quota.entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
+    let audit = Audit::new("change quota", &whose.collect::<Vec<_>>().join(", ")).details(&written(&quota.rates));
+    change(audit, caller.needs_on_cluster(Operation::AlterConfigs), console.change_quota(quota, caller))
+})];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Quota {
+    /// `user`, `client-id` or both. A name of `null` stands for the default.
+    entity: SortedMap<String, Option<String>>,
+    rates: Settings,
+}
+
+impl Console {
+    fn list_quotas(&self, limit: usize) -> ApiResult {
+        let access = self.broker.access();
+        let item = |(entity, rates): (&Entity, &Rates)| {
+            let (entity, rates): (SortedMap<_, _>, SortedMap<_, _>) =
+                (entity.parts().collect(), rates.values().collect());
+            json!({ "entity": entity, "rates": rates })
+        };
+        self.reply(Page {
+            total: access.quotas.iter().count(),
+            items: access.quotas.iter().take(limit).map(item).collect(),
+        })
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "Kafka's protocol has rates as doubles too")]
+    async fn change_quota(&self, Quota { entity, rates }: Quota, caller: &Caller) -> ApiResult {
+        let mut operations = Vec::new();
+        for (key, text) in rates {
+            let wrong = || ApiError::invalid(format!("{key} is {text:?}: write bytes per second, such as 10MiB."));
+            let given = Some(text.trim().to_ascii_lowercase()).filter(|text| !text.is_empty());
+            let rate = given.map(|text| size_bytes(&text).ok_or_else(wrong)).transpose()?;
+            operations.push((key, rate.map(|rate| rate as f64)));
+        }
+        let change = QuotaChange { entity: entity.into_iter().collect(), operations };
+        let results = self.broker.alter_quotas(&caller.acting_as(), vec![change], false).await?;
+        results.into_iter().try_for_each(|result| result.map_err(super::access::refused))?;
+        self.done()
+    }
+}

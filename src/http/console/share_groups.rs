@@ -1,0 +1,102 @@
+//! Describes what a share group has available, in flight and given up.
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::Console;
+use crate::engine::SortedMap;
+use crate::engine::access::{Operation, ResourceType};
+use crate::engine::catalog::Catalog;
+use crate::engine::group::share::letters::{LetterConfig, NoTopic};
+use crate::engine::group::share::{Fate, WindowView};
+use crate::http::Caller;
+use crate::runtime::messages::ShareDetails;
+
+/// The most ranges of records that were given up which a page lists.
+const MAX_GIVEN_UP: usize = 200;
+
+/// The records of one partition. The first three make up its lag.
+#[derive(Clone, Copy, Serialize)]
+pub(super) struct Queue {
+    available: Option<u64>,
+    in_flight: i64,
+    letters_owed: i64,
+    dead_lettered: i64,
+    dropped: i64,
+}
+
+impl Queue {
+    pub(super) fn of(window: &WindowView, lag: Option<u64>) -> Self {
+        Self {
+            available: lag.map(|lag| lag.saturating_sub((window.in_flight + window.owed).unsigned_abs())),
+            in_flight: window.in_flight,
+            letters_owed: window.owed,
+            dead_lettered: window.given_up.lettered,
+            dropped: window.given_up.dropped,
+        }
+    }
+}
+
+#[derive(Serialize)]
+pub(super) struct QueueJson {
+    locks: Vec<Value>,
+    given_up: Vec<Value>,
+    /// These two need DescribeConfigs on the group.
+    delivery_limit: Option<i16>,
+    dead_letters: Option<Value>,
+}
+
+impl Console {
+    pub(super) fn describe_queue(
+        &self,
+        id: &str,
+        details: &ShareDetails,
+        catalog: &Catalog,
+        caller: &Caller,
+    ) -> QueueJson {
+        let clients: SortedMap<_, _> = details.group.members().map(|member| (&member.id, &member.client_id)).collect();
+        let (now, mut locks, mut given_up) = (self.broker.clock().now(), Vec::new(), Vec::new());
+        for (part, window) in &details.windows {
+            let Some((topic, partition)) = catalog.part(*part) else { continue };
+            let topic = topic.name.as_str();
+            if !caller.sees_topic(topic) {
+                continue;
+            }
+            locks.extend(window.locks.iter().map(|lock| {
+                json!({
+                    "topic": topic, "partition": partition,
+                    "first_offset": lock.offsets.start, "last_offset": lock.offsets.end - 1,
+                    "member_id": lock.member.as_str(), "client_id": clients.get(&lock.member), "attempt": lock.deliveries,
+                    "until_unix_ms": now.wall_ms + (lock.until_mono_ms - now.mono_ms),
+                })
+            }));
+            let room = MAX_GIVEN_UP - given_up.len();
+            given_up.extend(window.given_up.latest.iter().rev().take(room).map(|(run, fate)| {
+                json!({
+                    "topic": topic, "partition": partition,
+                    "first_offset": run.offsets.start, "last_offset": run.offsets.end - 1,
+                    "attempts": run.deliveries, "cause": run.cause.name(), "dropped": *fate == Fate::Dropped,
+                })
+            }));
+        }
+        let configs = caller.may(Operation::DescribeConfigs, ResourceType::Group, id).then_some(&details.configs);
+        QueueJson {
+            locks,
+            given_up,
+            delivery_limit: configs.map(|_| details.delivery_limit),
+            dead_letters: configs.map(|configs| self.describe_letters(configs.dead_letters(), catalog, caller)),
+        }
+    }
+
+    /// `problem` says why the next record that is given up would be dropped.
+    fn describe_letters(&self, config: Option<LetterConfig>, catalog: &Catalog, caller: &Caller) -> Value {
+        let Some(config) = config else { return json!({ "topic": null, "copies": false, "problem": null }) };
+        let groups = &self.ops.config.groups;
+        let problem = config.topic(catalog, &groups.dead_letter_prefix).err().filter(|why| match why {
+            NoTopic::Missing(_) if groups.dead_letter_auto_create => false,
+            NoTopic::Missing(name) | NoTopic::NotEnabled(name) => caller.sees_topic(name),
+            NoTopic::NotNamed | NoTopic::WrongPrefix(..) => true,
+        });
+        json!({ "topic": config.topic, "copies": config.copies, "problem": problem.map(|why| why.to_string()) })
+    }
+}

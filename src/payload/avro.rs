@@ -1,0 +1,134 @@
+//! Turns Avro values into JSON. Unions show their value alone, and logical types what they stand for.
+
+use apache_avro::error::Details;
+use apache_avro::reader::datum::GenericDatumReader;
+use apache_avro::schema::{NamesRef, ResolvedSchema};
+use apache_avro::types::Value;
+use apache_avro::{BigDecimal, Schema, util};
+
+use super::json::{Writer, Written};
+use super::schema::{Flaw, MAX_DEPTH, Source};
+use crate::engine::sort_by_key;
+
+/// The memory that one decoded value may take.
+const MAX_DECODED_BYTES: usize = 4 << 20;
+/// Printing a decimal takes quadratic time, and its scale is a number of zeros.
+const MAX_DECIMAL_BYTES: usize = 128;
+const MAX_SCALE: u64 = 300;
+/// The library counts a union and its value as two levels. Without optimization each takes 35 KiB of a stack of 2 MiB.
+const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
+const NS_PER_DAY: i128 = 86_400_000_000_000;
+
+/// A schema, and those that it refers to.
+pub(super) struct Schemas {
+    main: Schema,
+    references: Vec<Schema>,
+}
+
+impl Schemas {
+    pub(super) fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
+        util::max_allocation_bytes(MAX_DECODED_BYTES);
+        util::max_decode_recursion_depth(MAX_LEVELS);
+        let parsed = Schema::parse_str_with_list(text, references.iter().map(|source| &source.text));
+        let (main, references) = parsed.map_err(|error| error.to_string())?;
+        let schemas = Self { main, references };
+        schemas.resolved().map_err(|error| error.to_string())?;
+        Ok(schemas)
+    }
+
+    fn resolved(&self) -> Result<ResolvedSchema<'_>, apache_avro::Error> {
+        ResolvedSchema::new_with_schemata(self.references.iter().chain([&self.main]).collect())
+    }
+
+    pub(super) fn decode(&self, mut body: &[u8], out: &mut Writer) -> Written {
+        // Confluent's serializers write plain bytes without their length.
+        if matches!(self.main, Schema::Bytes) {
+            return out.bytes(body);
+        }
+        let reader = GenericDatumReader::builder(&self.main).resolved_writer_schemata(self.resolved().map_err(flaw)?);
+        let value = reader.build().and_then(|reader| reader.read_value(&mut body)).map_err(flaw)?;
+        if !body.is_empty() {
+            return Err(Flaw::Mismatch);
+        }
+        write(&value, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
+    }
+}
+
+fn flaw(error: apache_avro::Error) -> Flaw {
+    if matches!(error.details(), Details::DecodeRecursionLimit { .. }) {
+        Flaw::TooDeep
+    } else if matches!(error.details(), Details::MemoryAllocation { .. }) {
+        Flaw::TooLarge
+    } else {
+        Flaw::Mismatch
+    }
+}
+
+/// Only the schema has the scale of a decimal, so it is walked along with the value.
+fn write(value: &Value, schema: &Schema, names: &NamesRef<'_>, out: &mut Writer) -> Written {
+    match (value, schema) {
+        (_, Schema::Ref { name }) => write(value, names.get(name).ok_or(Flaw::Mismatch)?, names, out),
+        (Value::Union(index, inner), Schema::Union(union)) => {
+            write(inner, union.variants().get(*index as usize).ok_or(Flaw::Mismatch)?, names, out)
+        }
+        (Value::Array(items), Schema::Array(array)) => {
+            out.list(items, &mut |out, item| write(item, &array.items, names, out))
+        }
+        (Value::Map(entries), Schema::Map(map)) => {
+            let mut entries: Vec<_> = entries.iter().map(|(key, value)| (key.as_str(), value)).collect();
+            sort_by_key(&mut entries, |(key, _)| *key);
+            out.object(&entries, &mut |out, value| write(value, &map.types, names, out))
+        }
+        (Value::Record(values), Schema::Record(record)) => {
+            let fields =
+                values.iter().zip(&record.fields).map(|((name, value), field)| (&**name, (value, &field.schema)));
+            out.object(&fields.collect::<Vec<_>>(), &mut |out, (value, schema)| write(value, schema, names, out))
+        }
+        (Value::Decimal(decimal), Schema::Decimal(shape)) => {
+            let scale = i64::try_from(shape.scale).unwrap_or(i64::MAX);
+            write_decimal(&BigDecimal::new(decimal.clone().into(), scale), out)
+        }
+        (_, _) => write_plain(value, out),
+    }
+}
+
+fn write_decimal(number: &BigDecimal, out: &mut Writer) -> Written {
+    let (digits, scale) = number.as_bigint_and_scale();
+    let is_small = digits.bits() <= 8 * MAX_DECIMAL_BYTES as u64 && scale.unsigned_abs() <= MAX_SCALE;
+    if is_small { out.plain(&number.to_plain_string()) } else { Err(Flaw::TooLarge) }
+}
+
+/// Times of day and local times stay numbers, because they name no moment.
+fn write_plain(value: &Value, out: &mut Writer) -> Written {
+    match value {
+        Value::Null => out.plain(&()),
+        Value::Boolean(flag) => out.plain(flag),
+        Value::Int(number) | Value::TimeMillis(number) => out.plain(number),
+        Value::Long(number)
+        | Value::TimeMicros(number)
+        | Value::LocalTimestampMillis(number)
+        | Value::LocalTimestampMicros(number)
+        | Value::LocalTimestampNanos(number) => out.plain(number),
+        Value::Float(number) => out.float(*number),
+        Value::Double(number) => out.float(*number),
+        Value::Bytes(bytes) | Value::Fixed(_, bytes) => out.bytes(bytes),
+        Value::String(text) | Value::Enum(_, text) => out.plain(text),
+        Value::Uuid(id) => out.plain(&id.to_string()),
+        Value::BigDecimal(number) => write_decimal(number, out),
+        Value::Date(days) => match jiff::Timestamp::from_nanosecond(i128::from(*days) * NS_PER_DAY) {
+            Ok(time) => out.plain(&jiff::tz::TimeZone::UTC.to_datetime(time).date().to_string()),
+            Err(_) => out.plain(days),
+        },
+        Value::TimestampMillis(ms) => out.time(i128::from(*ms) * 1_000_000, *ms),
+        Value::TimestampMicros(us) => out.time(i128::from(*us) * 1_000, *us),
+        Value::TimestampNanos(ns) => out.time(i128::from(*ns), *ns),
+        Value::Duration(span) => {
+            let parts: [(&str, u32); 3] =
+                [("months", span.months().into()), ("days", span.days().into()), ("millis", span.millis().into())];
+            out.object(&parts, &mut |out, number| out.plain(number))
+        }
+        Value::Union(..) | Value::Array(_) | Value::Map(_) | Value::Record(_) | Value::Decimal(_) => {
+            Err(Flaw::Mismatch)
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! A record as one row of CSV, in which a spreadsheet finds no formula.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+
+use super::{Framed, Shown};
+
+pub const HEADING: &str = "partition,offset,time,aborted,key,value,headers\r\n";
+
+/// With these a cell is a formula. East Asian versions of Excel take the wide forms too.
+const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+
+/// Appends the row with its line break.
+pub fn write(partition: i32, shown: &Shown<'_>, is_aborted: bool, out: &mut Vec<u8>) {
+    let record = shown.record;
+    let time = jiff::Timestamp::from_millisecond(record.timestamp).ok().filter(|_| record.timestamp >= 0);
+    let time = time.map(|time| time.to_string()).unwrap_or_default();
+    out.extend_from_slice(format!("{partition},{},{time},{is_aborted}", record.offset).as_bytes());
+    let header = |(name, value)| format!("{}: {}", text(Some(name), None), text(value, None));
+    let headers = record.headers().map(header).collect::<Vec<_>>().join("\n");
+    for cell in [text(record.key, shown.key.as_ref()), text(record.value, shown.value.as_ref()), headers] {
+        out.push(b',');
+        out.extend_from_slice(quoted(&cell).as_bytes());
+    }
+    out.extend_from_slice(b"\r\n");
+}
+
+fn text(bytes: Option<&[u8]>, framed: Option<&Framed>) -> String {
+    let bytes = bytes.unwrap_or_default();
+    let plain = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    let readable = framed.and_then(Framed::json).or(plain).map(str::to_owned);
+    readable.unwrap_or_else(|| format!("base64:{}", BASE64_STANDARD.encode(bytes)))
+}
+
+/// Puts an apostrophe before a sign with which a cell could begin. A spreadsheet that expects semicolons or tabs ignores
+/// these quotes, so a cell may also begin after one of those, and after a line break.
+pub(super) fn quoted(text: &str) -> String {
+    let (mut cell, mut may_begin) = (String::from('"'), true);
+    for next in text.chars() {
+        if may_begin && FORMULA_SIGNS.contains(&next) {
+            cell.push('\'');
+        }
+        cell.extend((next == '"').then_some('"').into_iter().chain([next]));
+        let is_skipped = next.is_whitespace() || next.is_control() || next == '"';
+        may_begin = matches!(next, ';' | '\t' | '\n' | '\r') || may_begin && is_skipped;
+    }
+    cell + "\""
+}

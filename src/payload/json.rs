@@ -1,0 +1,100 @@
+//! Writes JSON within the limits of size and depth. Fields keep their order, and numbers their digits.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde::Serialize;
+use serde::de::IgnoredAny;
+
+use super::schema::{Flaw, MAX_DEPTH, MAX_JSON_BYTES};
+
+pub(super) type Written = Result<(), Flaw>;
+
+#[derive(Default)]
+pub(super) struct Writer {
+    text: Vec<u8>,
+    depth: usize,
+}
+
+impl Writer {
+    pub(super) fn plain(&mut self, value: &(impl Serialize + ?Sized)) -> Written {
+        serde_json::to_writer(&mut self.text, value).map_err(|_| Flaw::Mismatch)?;
+        if self.text.len() > MAX_JSON_BYTES { Err(Flaw::TooLarge) } else { Ok(()) }
+    }
+
+    /// JSON has no number for infinity and NaN.
+    pub(super) fn float(&mut self, value: impl Serialize + Into<f64> + Copy) -> Written {
+        if value.into().is_finite() { self.plain(&value) } else { self.plain(&value.into().to_string()) }
+    }
+
+    pub(super) fn bytes(&mut self, bytes: &[u8]) -> Written {
+        self.plain(&BASE64_STANDARD.encode(bytes))
+    }
+
+    /// Writes a time in UTC, or the number itself if it is out of range.
+    pub(super) fn time(&mut self, unix_ns: i128, number: i64) -> Written {
+        match jiff::Timestamp::from_nanosecond(unix_ns) {
+            Ok(time) => self.plain(&time.to_string()),
+            Err(_) => self.plain(&number),
+        }
+    }
+
+    pub(super) fn list<T>(&mut self, items: &[T], each: &mut dyn FnMut(&mut Self, &T) -> Written) -> Written {
+        self.open(b'[')?;
+        for (at, item) in items.iter().enumerate() {
+            self.text.extend((at > 0).then_some(b','));
+            each(self, item)?;
+        }
+        self.close(b']')
+    }
+
+    pub(super) fn object<T>(
+        &mut self,
+        fields: &[(&str, T)],
+        each: &mut dyn FnMut(&mut Self, &T) -> Written,
+    ) -> Written {
+        self.open(b'{')?;
+        for (at, (name, value)) in fields.iter().enumerate() {
+            self.text.extend((at > 0).then_some(b','));
+            self.plain(name)?;
+            self.text.push(b':');
+            each(self, value)?;
+        }
+        self.close(b'}')
+    }
+
+    fn open(&mut self, bracket: u8) -> Written {
+        self.text.push(bracket);
+        self.depth += 1;
+        if self.depth > MAX_DEPTH { Err(Flaw::TooDeep) } else { Ok(()) }
+    }
+
+    fn close(&mut self, bracket: u8) -> Written {
+        self.text.push(bracket);
+        self.depth = self.depth.checked_sub(1).ok_or(Flaw::Mismatch)?;
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> Result<String, Flaw> {
+        String::from_utf8(self.text).map_err(|_| Flaw::Mismatch)
+    }
+}
+
+/// Copies JSON without its blanks. Escapes such as `\u00fc` become characters, so that a search finds them.
+pub(super) fn copy(mut rest: &[u8], out: &mut Writer) -> Written {
+    serde_json::from_slice::<IgnoredAny>(rest).map_err(|_| Flaw::Mismatch)?;
+    while let Some(first) = rest.first().copied() {
+        let mut length = 1;
+        match first {
+            b'"' => {
+                let mut strings = serde_json::Deserializer::from_slice(rest).into_iter::<String>();
+                out.plain(&strings.next().and_then(Result::ok).ok_or(Flaw::Mismatch)?)?;
+                length = strings.byte_offset();
+            }
+            b'[' | b'{' => out.open(first)?,
+            b']' | b'}' => out.close(first)?,
+            _ => out.text.extend(Some(first).filter(|byte| !byte.is_ascii_whitespace())),
+        }
+        rest = rest.get(length..).unwrap_or_default();
+    }
+    Ok(())
+}

@@ -1,0 +1,116 @@
+//! Shows keys and values to people: decodes those that a schema registry describes, searches them, and writes records as
+//! JSON Lines and CSV. The console and `oncelog consume` share it. Nothing on the path of a Kafka request uses it.
+
+mod avro;
+pub mod csv;
+mod json;
+pub mod json_line;
+mod protobuf;
+mod registry;
+mod schema;
+mod search;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use registry::Registry;
+use schema::Schema;
+pub use search::Search;
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+
+use crate::engine::SortedMap;
+use crate::engine::batch::contents::StoredRecord;
+
+/// How many schemas one reader keeps at hand. The registry's cache has the others.
+const KEPT_SCHEMAS: usize = 16;
+
+/// A key or value that begins as Confluent's serializers write it: a zero byte, and a schema id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Framed {
+    pub schema_id: i32,
+    pub meaning: Meaning,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Meaning {
+    /// No registry is set.
+    Unknown,
+    /// `json` is one line.
+    Decoded { format: &'static str, json: String },
+    /// Holds the end of a sentence that begins with "not decoded:".
+    Undecoded(String),
+}
+
+impl Framed {
+    pub fn json(&self) -> Option<&str> {
+        match &self.meaning {
+            Meaning::Decoded { json, .. } => Some(json),
+            Meaning::Unknown | Meaning::Undecoded(_) => None,
+        }
+    }
+}
+
+/// A record with what its key and value mean.
+pub struct Shown<'a> {
+    pub record: &'a StoredRecord<'a>,
+    pub key: Option<Framed>,
+    pub value: Option<Framed>,
+}
+
+/// Splits off the schema id. Registries count from 1, so a small number in eight bytes is not taken for one.
+fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
+    let (id, body) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
+    Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
+}
+
+/// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
+pub struct Decoder {
+    registry: Option<(Arc<Registry>, Handle)>,
+    /// How much longer it may wait for the registry, in all.
+    patience: Duration,
+    waited: Duration,
+    schemas: SortedMap<i32, Result<Arc<Schema>, String>>,
+}
+
+impl Decoder {
+    /// With a registry, this must be called within a runtime, which must run while the decoder is used.
+    pub fn new(registry: Option<&Arc<Registry>>, patience: Duration) -> Self {
+        let registry = registry.map(|registry| (Arc::clone(registry), Handle::current()));
+        Self { registry, patience, waited: Duration::ZERO, schemas: SortedMap::new() }
+    }
+
+    /// The time that it has spent waiting for the registry.
+    pub fn waited(&self) -> Duration {
+        self.waited
+    }
+
+    pub fn show<'a>(&mut self, record: &'a StoredRecord<'a>) -> Shown<'a> {
+        let [key, value] = [record.key, record.value].map(|bytes| self.decode(bytes?));
+        Shown { record, key, value }
+    }
+
+    fn decode(&mut self, bytes: &[u8]) -> Option<Framed> {
+        let (schema_id, body) = unframe(bytes)?;
+        let Some((registry, runtime)) = &self.registry else {
+            return Some(Framed { schema_id, meaning: Meaning::Unknown });
+        };
+        if self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&schema_id) {
+            self.schemas.clear();
+        }
+        let schema = self.schemas.entry(schema_id).or_insert_with(|| {
+            let began = Instant::now();
+            let found = runtime.block_on(registry.schema(schema_id, self.patience.saturating_sub(self.waited)));
+            self.waited += began.elapsed();
+            found
+        });
+        let meaning = match schema.as_ref().map(|schema| (schema.format(), schema.decode(body))) {
+            Ok((format, Ok(json))) => Meaning::Decoded { format, json },
+            Ok((_, Err(flaw))) => Meaning::Undecoded(flaw.to_string()),
+            Err(why) => Meaning::Undecoded(why.clone()),
+        };
+        Some(Framed { schema_id, meaning })
+    }
+}

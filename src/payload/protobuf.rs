@@ -1,0 +1,216 @@
+//! Turns Protobuf values into JSON, with the field names of the schema and 64-bit numbers as numbers.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Buf;
+use prost::Message;
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_reflect::{
+    DescriptorPool, DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value,
+};
+
+use super::json::{Writer, Written};
+use super::schema::{Flaw, MAX_DEPTH, Source};
+use crate::engine::sort_by;
+
+/// A field takes two reads, and a few hundred bytes of memory at most.
+const MAX_READS: usize = 40_000;
+const MAIN_FILE: &str = "(the schema)";
+
+/// Confluent's serializers know these files, so they are not registered as references. Each row has the file, its package,
+/// and the message.
+const UNREGISTERED: [(&str, &str, &str); 5] = [
+    (
+        "confluent/type/decimal.proto",
+        "confluent.type",
+        "Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+    ),
+    ("google/type/date.proto", "google.type", "Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
+    ("google/type/latlng.proto", "google.type", "LatLng { double latitude = 1; double longitude = 2; }"),
+    ("google/type/money.proto", "google.type", "Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"),
+    (
+        "google/type/timeofday.proto",
+        "google.type",
+        "TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
+    ),
+];
+
+pub(super) fn parse(text: &str, references: &[Source]) -> Result<FileDescriptor, String> {
+    // It begins with Google's well-known types.
+    let mut pool = DescriptorPool::global();
+    let sources = references.iter().map(|source| (source.name.as_str(), source.text.as_str()));
+    sources.chain([(MAIN_FILE, text)]).try_for_each(|(name, text)| add(&mut pool, name, text))?;
+    pool.get_file_by_name(MAIN_FILE).ok_or_else(|| "it is empty".to_owned())
+}
+
+/// Options and services do not change the encoding, so they and the imports that only they need are left out.
+fn add(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
+    if pool.get_file_by_name(name).is_some() {
+        return Ok(());
+    }
+    let mut file =
+        FileDescriptorProto { name: Some(name.to_owned()), options: None, source_code_info: None, ..read(name, text)? };
+    for (name, package, message) in UNREGISTERED.iter().filter(|(name, ..)| file.dependency.iter().any(|it| it == name))
+    {
+        add(pool, name, &format!("syntax = \"proto3\"; package {package}; message {message}"))?;
+    }
+    file.dependency.retain(|name| pool.get_file_by_name(name).is_some());
+    file.public_dependency = (0..).take(file.dependency.len()).collect();
+    file.weak_dependency.clear();
+    file.service.clear();
+    file.extension.clear();
+    file.message_type.iter_mut().for_each(strip_options);
+    file.enum_type.iter_mut().for_each(strip_enum);
+    pool.add_file_descriptor_proto(file).map_err(|error| error.to_string())
+}
+
+/// A registry holds the text of a file, or its descriptor in base64.
+fn read(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
+    if let Ok(descriptor) = BASE64_STANDARD.decode(text.trim()) {
+        return FileDescriptorProto::decode(&*descriptor).map_err(|_| "it is not a descriptor".to_owned());
+    }
+    if nesting(text) > MAX_DEPTH {
+        return Err(Flaw::TooDeep.to_string());
+    }
+    protox_parse::parse(name, text).map_err(|error| error.to_string())
+}
+
+/// Returns the deepest level of brackets outside strings and comments.
+fn nesting(mut rest: &str) -> usize {
+    let (mut depth, mut deepest) = (0_usize, 0);
+    while let Some(first) = rest.chars().next() {
+        let mut after = rest.get(first.len_utf8()..).unwrap_or_default();
+        match first {
+            '{' | '<' | '[' => depth += 1,
+            '}' | '>' | ']' => depth = depth.saturating_sub(1),
+            '/' if after.starts_with('*') => {
+                after = after.get(1..).and_then(|it| it.split_once("*/")).unwrap_or_default().1
+            }
+            '/' | '#' => after = after.split_once('\n').unwrap_or_default().1,
+            '"' | '\'' => {
+                let mut is_escaped = false;
+                let ends = |next: char| {
+                    let was_escaped = std::mem::replace(&mut is_escaped, false);
+                    is_escaped = next == '\\' && !was_escaped;
+                    next == '\n' || next == first && !was_escaped
+                };
+                after = after.split_once(ends).unwrap_or_default().1;
+            }
+            _ => {}
+        }
+        (rest, deepest) = (after, deepest.max(depth));
+    }
+    deepest
+}
+
+fn strip_options(message: &mut DescriptorProto) {
+    message.options.iter_mut().for_each(|options| options.uninterpreted_option.clear());
+    message.field.iter_mut().for_each(|field| field.options = None);
+    message.oneof_decl.iter_mut().for_each(|oneof| oneof.options = None);
+    message.extension.clear();
+    message.extension_range.clear();
+    message.enum_type.iter_mut().for_each(strip_enum);
+    message.nested_type.iter_mut().for_each(strip_options);
+}
+
+/// Without its options an enum may have no aliases, so a number keeps its first name.
+fn strip_enum(choices: &mut prost_reflect::prost_types::EnumDescriptorProto) {
+    let mut numbers = crate::engine::SortedSet::new();
+    choices.options = None;
+    choices.value.retain(|value| numbers.insert(value.number()));
+    choices.value.iter_mut().for_each(|value| value.options = None);
+}
+
+pub(super) fn decode(file: &FileDescriptor, mut body: &[u8], out: &mut Writer) -> Written {
+    let kind = message_type(file, &mut body).ok_or(Flaw::Mismatch)?;
+    let mut input = Rationed { rest: body, reads_left: MAX_READS };
+    match DynamicMessage::decode(kind, &mut input) {
+        _ if input.reads_left == 0 => Err(Flaw::TooLarge),
+        Ok(message) => write_message(&message, out),
+        Err(error) if error.to_string().contains("recursion limit") => Err(Flaw::TooDeep),
+        Err(_) => Err(Flaw::Mismatch),
+    }
+}
+
+/// Reads the path of the message among those of its file. An empty path stands for the first one.
+fn message_type(file: &FileDescriptor, body: &mut &[u8]) -> Option<MessageDescriptor> {
+    let mut next = || {
+        let zigzag = prost::encoding::decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
+        usize::try_from(zigzag / 2).ok()
+    };
+    let length = next()?;
+    let top = file.messages().nth(if length == 0 { 0 } else { next()? })?;
+    (1..length).try_fold(top, |outer, _| outer.child_messages().nth(next()?))
+}
+
+/// Input that ends after a number of reads. A few bytes can stand for a message, so their number does not bound the memory.
+struct Rationed<'a> {
+    rest: &'a [u8],
+    reads_left: usize,
+}
+
+impl Buf for Rationed<'_> {
+    fn remaining(&self) -> usize {
+        self.rest.len()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        self.rest
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.reads_left = self.reads_left.saturating_sub(1);
+        self.rest = self.rest.get(count..).filter(|_| self.reads_left > 0).unwrap_or_default();
+    }
+}
+
+/// A field that cannot be absent is shown with its default.
+fn write_message(message: &DynamicMessage, out: &mut Writer) -> Written {
+    let kind = message.descriptor();
+    if kind.full_name() == "google.protobuf.Timestamp" {
+        let seconds = message.get_field_by_number(1).and_then(|it| it.as_i64()).unwrap_or(0);
+        let nanos = message.get_field_by_number(2).and_then(|it| it.as_i32()).unwrap_or(0);
+        return out.time(i128::from(seconds) * 1_000_000_000 + i128::from(nanos), seconds);
+    }
+    let shown: Vec<_> = kind.fields().filter(|field| !field.supports_presence() || message.has_field(field)).collect();
+    let named: Vec<_> = shown.iter().map(|field| (field.name(), field)).collect();
+    out.object(&named, &mut |out, field| write(&message.get_field(field), &field.kind(), out))
+}
+
+fn write(value: &Value, kind: &Kind, out: &mut Writer) -> Written {
+    match value {
+        Value::Bool(flag) => out.plain(flag),
+        Value::I32(number) => out.plain(number),
+        Value::I64(number) => out.plain(number),
+        Value::U32(number) => out.plain(number),
+        Value::U64(number) => out.plain(number),
+        Value::F32(number) => out.float(*number),
+        Value::F64(number) => out.float(*number),
+        Value::String(text) => out.plain(text),
+        Value::Bytes(bytes) => out.bytes(bytes),
+        Value::EnumNumber(number) => match kind.as_enum().and_then(|choices| choices.get_value(*number)) {
+            Some(choice) => out.plain(choice.name()),
+            None => out.plain(number),
+        },
+        Value::Message(message) => write_message(message, out),
+        Value::List(items) => out.list(items, &mut |out, item| write(item, kind, out)),
+        Value::Map(entries) => {
+            let kind = kind.as_message().ok_or(Flaw::Mismatch)?.map_entry_value_field().kind();
+            let mut entries: Vec<_> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
+            sort_by(&mut entries, |one, other| one.0.cmp(&other.0));
+            let named: Vec<_> = entries.iter().map(|(key, value)| (key.as_str(), *value)).collect();
+            out.object(&named, &mut |out, value| write(value, &kind, out))
+        }
+    }
+}
+
+fn key_text(key: &MapKey) -> String {
+    match key {
+        MapKey::Bool(flag) => flag.to_string(),
+        MapKey::I32(number) => number.to_string(),
+        MapKey::I64(number) => number.to_string(),
+        MapKey::U32(number) => number.to_string(),
+        MapKey::U64(number) => number.to_string(),
+        MapKey::String(text) => text.clone(),
+    }
+}

@@ -1,0 +1,220 @@
+//! Reads schemas from a registry with Confluent's API, and keeps them in a bounded cache.
+//!
+//! A lookup runs in a task of its own, so a reader waits only as long as it likes. While the registry is away, nobody waits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use reqwest::header::ACCEPT;
+use reqwest::{Client, StatusCode, Url};
+use serde::Deserialize;
+use tokio::sync::watch;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, timeout};
+
+use super::schema::{Schema, Source};
+use crate::auth::web;
+use crate::config::SchemaRegistry;
+use crate::engine::{SortedMap, SortedSet};
+
+/// The limit for a schema together with its references.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_SCHEMA_BYTES: usize = 512 << 10;
+const MAX_REFERENCES: usize = 64;
+const LOOKUPS_AT_ONCE: usize = 4;
+const MAX_CACHED: usize = 256;
+/// An id keeps its schema, unless the registry is emptied.
+const KEEP: Duration = Duration::from_secs(300);
+const KEEP_FAILURE: Duration = Duration::from_secs(5);
+
+type Found = Result<Arc<Schema>, String>;
+
+pub struct Registry {
+    shared: Arc<Shared>,
+    /// Dropping the registry ends them.
+    lookups: Mutex<JoinSet<()>>,
+}
+
+struct Shared {
+    settings: SchemaRegistry,
+    url: Url,
+    client: Client,
+    /// The limit on the text of all cached schemas.
+    max_bytes: usize,
+    cache: watch::Sender<Cache>,
+}
+
+#[derive(Default)]
+struct Cache {
+    known: SortedMap<i32, Known>,
+    pending: SortedSet<i32>,
+    /// Why the last lookup got no usable answer, and when.
+    outage: Option<(String, Instant)>,
+}
+
+struct Known {
+    found: Found,
+    bytes: usize,
+    until: Instant,
+}
+
+enum Failure {
+    /// It concerns every schema.
+    Away(String),
+    OfSchema(String),
+}
+
+/// The registry's answer about an id, or about a version of a subject.
+#[derive(Deserialize)]
+struct Registered {
+    schema: String,
+    #[serde(rename = "schemaType")]
+    kind: Option<String>,
+    references: Option<Vec<Reference>>,
+}
+
+#[derive(Deserialize)]
+struct Reference {
+    name: String,
+    subject: String,
+    version: i32,
+}
+
+impl Registry {
+    /// Sends nothing yet. Fails if the address or the CA file is unusable.
+    pub fn new(settings: &SchemaRegistry, max_bytes: usize) -> Result<Self, String> {
+        let wrong = |why| format!("the schema registry cannot be used: {why}");
+        let url: Url = settings.url.parse().map_err(|error| wrong(format!("its address is not a URL: {error}")))?;
+        let client = web::client(&url, settings.ca_file.as_deref(), None).map_err(wrong)?;
+        let shared = Shared { settings: settings.clone(), url, client, max_bytes, cache: watch::Sender::default() };
+        Ok(Self { shared: Arc::new(shared), lookups: Mutex::default() })
+    }
+
+    /// The error ends a sentence about a value.
+    pub(super) async fn schema(&self, id: i32, patience: Duration) -> Found {
+        let mut changes = self.shared.cache.subscribe();
+        let wait = async {
+            loop {
+                match self.cached_or_ask(id) {
+                    Some(found) => return Some(found),
+                    None => changes.changed().await.ok()?,
+                }
+            }
+        };
+        let found = timeout(patience, wait).await.unwrap_or_default();
+        found.unwrap_or_else(|| Err("the schema registry has not answered yet".to_owned()))
+    }
+
+    /// Starts a lookup if one is due. A schema that has expired serves until it is replaced.
+    fn cached_or_ask(&self, id: i32) -> Option<Found> {
+        let (now, mut answer) = (Instant::now(), None);
+        self.shared.cache.send_if_modified(|cache| {
+            let known = cache.known.get(&id);
+            let is_resting = cache.outage.as_ref().is_some_and(|(_, at)| now < *at + KEEP_FAILURE);
+            let is_due = known.is_none_or(|known| known.until <= now) && !is_resting;
+            answer = known.filter(|known| known.found.is_ok() || !is_due).map(|known| known.found.clone());
+            answer = answer.take().or_else(|| cache.outage.as_ref().map(|(why, _)| Err(why.clone())));
+            if is_due && cache.pending.len() < LOOKUPS_AT_ONCE && cache.pending.insert(id) {
+                let mut lookups = self.lookups.lock();
+                while lookups.try_join_next().is_some() {}
+                lookups.spawn(Arc::clone(&self.shared).look_up(id));
+            }
+            false
+        });
+        answer
+    }
+}
+
+impl Shared {
+    async fn look_up(self: Arc<Self>, id: i32) {
+        let silent = || Failure::Away(format!("the schema registry has not answered within {LOOKUP_TIMEOUT:?}"));
+        let loaded = timeout(LOOKUP_TIMEOUT, self.load(id)).await.unwrap_or_else(|_| Err(silent()));
+        self.cache.send_modify(|cache| {
+            let now = Instant::now();
+            cache.pending.remove(&id);
+            let known = match loaded {
+                Ok((schema, bytes)) => Known { found: Ok(Arc::new(schema)), bytes, until: now + KEEP },
+                Err(Failure::OfSchema(why)) => Known { found: Err(why), bytes: 0, until: now + KEEP_FAILURE },
+                Err(Failure::Away(why)) => {
+                    if cache.outage.replace((why.clone(), now)).is_none() {
+                        tracing::warn!("values are not decoded: {why}");
+                    }
+                    return;
+                }
+            };
+            cache.outage = None;
+            cache.make_room(self.max_bytes.saturating_sub(known.bytes));
+            cache.known.insert(id, known);
+        });
+    }
+
+    /// Returns the schema, and the length of its texts.
+    async fn load(&self, id: i32) -> Result<(Schema, usize), Failure> {
+        let mut room = MAX_SCHEMA_BYTES.min(self.max_bytes);
+        let main = self.get(&["schemas", "ids", &id.to_string()], "this schema", &mut room).await?;
+        let kind = main.kind.unwrap_or_else(|| "AVRO".to_owned());
+        let wanted = main.references.filter(|_| kind != "JSON").unwrap_or_default();
+        let references = self.references(wanted, &mut room).await?;
+        let bytes = main.schema.len() + references.iter().map(|source| source.text.len()).sum::<usize>();
+        let parsed = spawn_blocking(move || Schema::parse(&kind, &main.schema, &references)).await;
+        let schema = parsed.unwrap_or_else(|_| Err("the broker is stopping".to_owned()));
+        Ok((schema.map_err(Failure::OfSchema)?, bytes))
+    }
+
+    /// Returns each schema once, after those that it refers to.
+    async fn references(&self, direct: Vec<Reference>, room: &mut usize) -> Result<Vec<Source>, Failure> {
+        let (mut seen, mut sources, mut path) = (SortedSet::new(), Vec::new(), vec![(None, direct)]);
+        while let Some((_, wanted)) = path.last_mut() {
+            let Some(Reference { name, subject, version }) = wanted.pop() else {
+                sources.extend(path.pop().and_then(|(source, _)| source));
+                continue;
+            };
+            if !seen.insert(name.clone()) {
+                continue;
+            } else if seen.len() > MAX_REFERENCES {
+                return Err(Failure::OfSchema(format!("its schema has more than {MAX_REFERENCES} references")));
+            }
+            let what = format!("version {version} of {subject:.100}, to which its schema refers");
+            let found = self.get(&["subjects", &subject, "versions", &version.to_string()], &what, room).await?;
+            path.push((Some(Source { name, text: found.schema }), found.references.unwrap_or_default()));
+        }
+        Ok(sources)
+    }
+
+    async fn get(&self, path: &[&str], what: &str, room: &mut usize) -> Result<Registered, Failure> {
+        let mut url = self.url.clone();
+        url.path_segments_mut().iter_mut().for_each(|segments| _ = segments.pop_if_empty().extend(path));
+        let request = self.client.get(url).header(ACCEPT, "application/vnd.schemaregistry.v1+json, application/json");
+        let request = match (&self.settings.user, self.settings.password.as_ref().map(|secret| secret.expose())) {
+            (Some(user), password) => request.basic_auth(user, password),
+            (None, Some(token)) => request.bearer_auth(token),
+            (None, None) => request,
+        };
+        let away = |why| Failure::Away(format!("the schema registry cannot be reached: {why}"));
+        let response = request.send().await.map_err(|error| away(web::explain(&error)))?;
+        match response.status() {
+            StatusCode::OK => {}
+            StatusCode::NOT_FOUND => {
+                return Err(Failure::OfSchema(format!("the schema registry does not have {what}")));
+            }
+            StatusCode::UNAUTHORIZED => return Err(Failure::Away("the schema registry refuses the login".to_owned())),
+            status => return Err(Failure::OfSchema(format!("the schema registry answers {status} for {what}"))),
+        }
+        let too_long = || Failure::OfSchema("its schema is too long".to_owned());
+        let body = web::body(response, *room).await.map_err(away)?.ok_or_else(too_long)?;
+        *room -= body.len();
+        serde_json::from_slice(&body).map_err(|_| Failure::OfSchema("the registry's answer is not a schema".to_owned()))
+    }
+}
+
+impl Cache {
+    /// Evicts what expires first, so failures go before schemas.
+    fn make_room(&mut self, max_bytes: usize) {
+        while self.known.len() >= MAX_CACHED || self.known.values().map(|known| known.bytes).sum::<usize>() > max_bytes
+        {
+            let Some(id) = self.known.iter().min_by_key(|(_, known)| known.until).map(|(id, _)| *id) else { return };
+            self.known.remove(&id);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! A parsed schema of any format, and the limits within which values are decoded.
+
+use super::{avro, json, protobuf};
+
+pub(super) const MAX_VALUE_BYTES: usize = 1 << 20;
+pub(super) const MAX_JSON_BYTES: usize = 2 << 20;
+/// This also applies to the text of a schema, because its parser is recursive.
+pub(super) const MAX_DEPTH: usize = 64;
+
+/// Why a value is not decoded although its schema is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Flaw {
+    #[error("it is cut off, or does not match its schema")]
+    Mismatch,
+    #[error("it is nested deeper than {MAX_DEPTH} levels")]
+    TooDeep,
+    #[error("it is larger than 1 MiB, or has too many parts")]
+    TooLarge,
+}
+
+/// The text of a schema, with the name by which others refer to it.
+pub(super) struct Source {
+    pub(super) name: String,
+    pub(super) text: String,
+}
+
+pub(super) enum Schema {
+    Avro(Box<avro::Schemas>),
+    Protobuf(prost_reflect::FileDescriptor),
+    /// Such a value is JSON already, so its schema is not needed.
+    Json,
+}
+
+impl Schema {
+    /// `kind` is the registry's name for the format. Each of the `references` comes after those that it needs.
+    pub(super) fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Self, String> {
+        let parsed = match kind {
+            "AVRO" => avro::Schemas::parse(text, references).map(|schemas| Self::Avro(Box::new(schemas))),
+            "PROTOBUF" => protobuf::parse(text, references).map(Self::Protobuf),
+            "JSON" => Ok(Self::Json),
+            _ => Err(format!("its type is {kind:?}")),
+        };
+        parsed.map_err(|why| format!("its schema cannot be read: {why:.200}"))
+    }
+
+    pub(super) const fn format(&self) -> &'static str {
+        match self {
+            Self::Avro(_) => "Avro",
+            Self::Protobuf(_) => "Protobuf",
+            Self::Json => "JSON Schema",
+        }
+    }
+
+    /// Returns the value as one line of JSON. `body` is what follows the schema id.
+    pub(super) fn decode(&self, body: &[u8]) -> Result<String, Flaw> {
+        if body.len() > MAX_VALUE_BYTES {
+            return Err(Flaw::TooLarge);
+        }
+        let mut out = json::Writer::default();
+        match self {
+            Self::Avro(schemas) => schemas.decode(body, &mut out),
+            Self::Protobuf(file) => protobuf::decode(file, body, &mut out),
+            Self::Json => json::copy(body, &mut out),
+        }?;
+        out.finish()
+    }
+}

@@ -1,0 +1,42 @@
+//! The text search in records and in their decoded keys and values.
+
+use memchr::memmem::Finder;
+
+use super::{Framed, Shown};
+
+/// Bytes that are lowercased and searched at a time.
+const PIECE_BYTES: usize = 16 << 10;
+
+/// Looks for bytes, ignoring ASCII case. The empty search matches every record.
+pub struct Search {
+    finder: Finder<'static>,
+    lowercase: Vec<u8>,
+}
+
+impl Search {
+    pub fn new(text: &str) -> Self {
+        Self { finder: Finder::new(&text.to_ascii_lowercase()).into_owned(), lowercase: Vec::new() }
+    }
+
+    pub fn matches(&mut self, Shown { record, key, value }: &Shown<'_>) -> bool {
+        let decoded = [key, value].map(|framed| framed.as_ref().and_then(Framed::json).map(str::as_bytes));
+        let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
+        let mut fields = [record.key, record.value].into_iter().chain(decoded).chain(headers).flatten();
+        self.bytes() == 0 || fields.any(|bytes| self.find(bytes).is_some())
+    }
+
+    /// The length of the text that is looked for.
+    pub fn bytes(&self) -> usize {
+        self.finder.needle().len()
+    }
+
+    pub fn find(&mut self, bytes: &[u8]) -> Option<usize> {
+        // Pieces overlap, so that a match across a boundary is whole in one of them.
+        let overlap = self.bytes().checked_sub(1)?;
+        (0..bytes.len()).step_by(PIECE_BYTES).find_map(|from| {
+            bytes.get(from..bytes.len().min(from + PIECE_BYTES + overlap))?.clone_into(&mut self.lowercase);
+            self.lowercase.make_ascii_lowercase();
+            self.finder.find(&self.lowercase).map(|at| from + at)
+        })
+    }
+}

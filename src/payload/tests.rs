@@ -1,0 +1,112 @@
+use serde_json::{Value, json};
+
+use super::schema::{Flaw, MAX_VALUE_BYTES, Schema, Source};
+use super::{csv, unframe};
+
+fn schema(kind: &str, text: &str) -> Schema {
+    Schema::parse(kind, text, &[]).unwrap()
+}
+
+const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
+    {"name": "id", "type": "long"}, {"name": "note", "type": ["null", "string"]},
+    {"name": "amount", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}},
+    {"name": "day", "type": {"type": "int", "logicalType": "date"}}]}"#;
+const CHAIN: &str = r#"{"type": "record", "name": "Link", "fields": [{"name": "next", "type": ["null", "Link"]}]}"#;
+const NULLS: &str = r#"{"type": "array", "items": "null"}"#;
+const TREE: &str = r#"syntax = "proto3"; message Tree { Tree child = 1; int64 size = 2; repeated Tree more = 3; message Leaf { string name = 1; } }"#;
+
+/// A `Tree` with this many children, one inside the other.
+fn nested_tree(depth: usize) -> Vec<u8> {
+    let wrap = |inner: Vec<u8>, _| {
+        let mut outer = vec![0x0a];
+        prost::encoding::encode_varint(inner.len() as u64, &mut outer);
+        [outer, inner].concat()
+    };
+    [vec![0], (0..depth).fold(Vec::new(), wrap)].concat()
+}
+
+#[test]
+fn values_are_decoded_or_get_a_plain_reason() {
+    let order = b"\x54\x02\x04ok\x04\x04\xd2\x02";
+    let cases: [(&str, &str, Vec<u8>, Result<&str, Flaw>); 17] = [
+        ("AVRO", ORDER, order.to_vec(), Ok(r#"{"id":42,"note":"ok","amount":"12.34","day":"1970-01-02"}"#)),
+        ("AVRO", ORDER, order[..4].to_vec(), Err(Flaw::Mismatch)),
+        ("AVRO", ORDER, [&order[..], b"x"].concat(), Err(Flaw::Mismatch)),
+        ("AVRO", CHAIN, vec![2, 0], Ok(r#"{"next":{"next":null}}"#)),
+        ("AVRO", CHAIN, [vec![2; 100_000], vec![0]].concat(), Err(Flaw::TooDeep)),
+        // Six bytes claim two billion items.
+        ("AVRO", NULLS, b"\xfe\xff\xff\xff\x0f\x00".to_vec(), Err(Flaw::TooLarge)),
+        ("AVRO", r#""string""#, vec![0; MAX_VALUE_BYTES + 1], Err(Flaw::TooLarge)),
+        ("PROTOBUF", TREE, b"\0\x10\x07".to_vec(), Ok(r#"{"size":7,"more":[]}"#)),
+        ("PROTOBUF", TREE, b"\x04\0\0\x0a\x01x".to_vec(), Ok(r#"{"name":"x"}"#)),
+        ("PROTOBUF", TREE, b"\x02\x0a".to_vec(), Err(Flaw::Mismatch)),
+        ("PROTOBUF", TREE, b"\0\x0a\x05\x10".to_vec(), Err(Flaw::Mismatch)),
+        ("PROTOBUF", TREE, nested_tree(70), Err(Flaw::TooDeep)),
+        ("PROTOBUF", TREE, nested_tree(5_000), Err(Flaw::TooDeep)),
+        ("PROTOBUF", TREE, [&b"\0"[..], &b"\x1a\0".repeat(400_000)].concat(), Err(Flaw::TooLarge)),
+        (
+            "JSON",
+            "{}",
+            br#"{ "b": 12345678901234567890.10, "a": "\u00fc" }"#.to_vec(),
+            Ok(r#"{"b":12345678901234567890.10,"a":"ü"}"#),
+        ),
+        ("JSON", "{}", br#"{"a": "#.to_vec(), Err(Flaw::Mismatch)),
+        ("JSON", "{}", [vec![b'['; 100_000], vec![b']'; 100_000]].concat(), Err(Flaw::TooDeep)),
+    ];
+    for (at, (kind, text, body, expected)) in cases.into_iter().enumerate() {
+        assert_eq!(schema(kind, text).decode(&body), expected.map(str::to_owned), "case {at}");
+    }
+}
+
+#[test]
+fn a_schema_finds_the_types_of_its_references() {
+    let source = |name: &str, text: &str| [Source { name: name.to_owned(), text: text.to_owned() }];
+    let outer = r#"{"type": "record", "name": "Outer", "fields": [{"name": "link", "type": "Link"}]}"#;
+    let avro = Schema::parse("AVRO", outer, &source("Link", CHAIN)).unwrap();
+    assert_eq!(avro.decode(&[0]).unwrap(), r#"{"link":{"next":null}}"#);
+    let outer = r#"syntax = "proto3"; import "tree.proto"; message Outer { Tree.Leaf leaf = 1; }"#;
+    let protobuf = Schema::parse("PROTOBUF", outer, &source("tree.proto", TREE)).unwrap();
+    assert_eq!(
+        serde_json::from_str::<Value>(&protobuf.decode(b"\0\x0a\x03\x0a\x01x").unwrap()).unwrap(),
+        json!({"leaf": {"name": "x"}})
+    );
+}
+
+#[test]
+fn a_schema_that_cannot_be_used_is_refused_with_a_reason() {
+    let deep_avro = r#"{"type": "array", "items": "#.repeat(5_000) + r#""int""# + &"}".repeat(5_000);
+    let deep_protobuf = "message A { ".repeat(20_000) + &"}".repeat(20_000);
+    for (kind, text) in [
+        ("AVRO", r#"{"type": "record", "name": "A", "fields": [{"name": "b", "type": "Missing"}]}"#),
+        ("AVRO", &deep_avro),
+        ("PROTOBUF", "message A { Missing b = 1; }"),
+        ("PROTOBUF", &deep_protobuf),
+        ("XML", "<a/>"),
+    ] {
+        let why = Schema::parse(kind, text, &[]).err().unwrap_or_else(|| panic!("{kind} {text:.60} is accepted"));
+        assert!(why.starts_with("its schema cannot be read: ") && why.len() < 400, "{why}");
+    }
+}
+
+#[test]
+fn only_a_zero_byte_with_a_positive_id_is_a_frame() {
+    assert_eq!(unframe(b"\0\0\0\0\x07rest"), Some((7, &b"rest"[..])));
+    for bytes in [&b"text"[..], b"\0\0\0\x07", &5_i64.to_be_bytes(), b"\0\xff\0\0\0"] {
+        assert_eq!(unframe(bytes), None, "{bytes:?}");
+    }
+}
+
+#[test]
+fn no_cell_of_csv_can_become_a_formula() {
+    for (text, cell) in [
+        ("a=b", r#""a=b""#),
+        ("=1+1", r#""'=1+1""#),
+        (" \t@SUM(A1)", "\" \t'@SUM(A1)\""),
+        ("x;-2", r#""x;'-2""#),
+        ("x\n+1", "\"x\n'+1\""),
+        ("\"=1", r#""""'=1""#),
+        ("＝1", r#""'＝1""#),
+    ] {
+        assert_eq!(csv::quoted(text), cell);
+    }
+}

@@ -1,0 +1,187 @@
+//! The courier writes the dead letters of all share groups, one batch at a time (G-709).
+//!
+//! It keeps nothing that a crash could lose: `engine/group/share/window/dead.rs` explains why a batch can be repeated.
+//! Its requests go through a [`Post`], so the simulator runs this same code.
+
+pub mod task;
+
+use crate::config::Config;
+use crate::engine::batch::check::Keys;
+use crate::engine::batch::{Header, build};
+use crate::engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
+use crate::engine::coordinator::dead_letters::{LetterReport, Owed};
+use crate::engine::coordinator::offsets::OffsetKey;
+use crate::engine::group::share::letters::{ENABLE_CONFIG, Envelope, NoTopic, Packing};
+use crate::engine::group::share::{DeadRun, Shipment};
+use crate::engine::partition::TxnProtocol;
+use crate::engine::txn::LAST_EPOCH;
+use crate::engine::{PartitionId, Producer, Refusal};
+use crate::known_bugs::{Bug, is_in};
+use crate::runtime::broker::{Batch, expect_reply};
+use crate::runtime::messages::{Command, Reply, ShareCommand, ShareReply};
+
+/// What the courier needs of a broker.
+pub(crate) trait Post {
+    async fn request(&self, command: Command) -> Result<Reply, Refusal>;
+
+    /// Completes the batch with the records of this partition.
+    async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal>;
+
+    /// Returns when the batch is on disk.
+    async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal>;
+
+    async fn create_topic(&self, topic: CreateTopic) -> Result<(), Refusal>;
+
+    fn wall_ms(&self) -> i64;
+}
+
+pub(crate) struct Courier<P> {
+    post: P,
+    prefix: String,
+    creates_topics: bool,
+    levels: BrokerLevels,
+    max_batch_bytes: usize,
+    /// The producer of the next shipment. Each shipment has an epoch of its own, so no sequence must be remembered.
+    next_producer: Option<Producer>,
+}
+
+/// What one visit to every window has achieved.
+#[derive(Debug, Default)]
+pub(crate) struct Round {
+    pub(crate) has_advanced: bool,
+    /// The last window whose letters must be tried again.
+    pub(crate) failure: Option<(OffsetKey, Refusal)>,
+}
+
+/// The most memory for a batch that is read, for its decompressed records, and for a batch of letters.
+fn max_batch_bytes(config: &Config) -> usize {
+    (config.memory.answer_bytes / 8).clamp(2 << 20, 32 << 20)
+}
+
+impl<P: Post> Courier<P> {
+    pub(crate) fn new(post: P, config: &Config) -> Self {
+        Self {
+            post,
+            prefix: config.groups.dead_letter_prefix.clone(),
+            creates_topics: config.groups.dead_letter_auto_create,
+            levels: config.broker_levels(),
+            max_batch_bytes: max_batch_bytes(config),
+            next_producer: None,
+        }
+    }
+
+    /// Waits until letters are owed, and sends one batch of each window. A window that fails does not hold up the others.
+    pub(crate) async fn round(&mut self) -> Result<Round, Refusal> {
+        self.ask(ShareCommand::AwaitLetters).await?;
+        let (mut round, mut after) = (Round::default(), None);
+        loop {
+            let reply = expect_reply!(Reply::Share, self.ask(ShareCommand::NextLetters(after)).await?)?;
+            let Some(owed) = expect_reply!(ShareReply::Owed, *reply)? else { return Ok(round) };
+            match self.deliver(&owed).await {
+                Ok(()) => round.has_advanced = true,
+                Err(refusal) => round.failure = Some((owed.key.clone(), refusal)),
+            }
+            after = Some(owed.key);
+        }
+    }
+
+    async fn deliver(&mut self, owed: &Owed) -> Result<(), Refusal> {
+        if let Some(shipment) = &owed.shipment {
+            return self.repeat(owed, shipment).await;
+        }
+        let found = owed.config.as_ref().ok_or(NoTopic::NotNamed).and_then(|it| it.topic(&owed.catalog, &self.prefix));
+        let topic = match found {
+            Ok(topic) => topic,
+            Err(NoTopic::Missing(name)) if self.creates_topics => return self.create(owed, name).await,
+            Err(why) => return self.report(owed, LetterReport::Undeliverable(owed.runs.clone(), why)).await,
+        };
+        let index = owed.origin.partition.checked_rem(topic.partition_count());
+        let to = index.and_then(|index| topic.part(index)).ok_or(Refusal::UnknownTopicOrPartition)?;
+        let settings = topic.settings.in_effect(&self.levels);
+        let packed = self.pack(owed, &owed.runs, &settings).await?;
+        // A producer whose shipment is not settled must write nothing else, or its batch would no longer count as a duplicate.
+        let producer = match self.next_producer.take() {
+            Some(producer) => producer,
+            None => self.new_producer().await?,
+        };
+        let shipment = Shipment { to, producer, runs: packed.runs.clone() };
+        self.report(owed, LetterReport::Shipping(shipment.clone())).await?;
+        self.send(owed, &shipment, packed, &settings).await?;
+        self.next_producer = (producer.epoch < LAST_EPOCH).then(|| Producer { epoch: producer.epoch + 1, ..producer });
+        Ok(())
+    }
+
+    async fn repeat(&self, owed: &Owed, shipment: &Shipment) -> Result<(), Refusal> {
+        let target = owed.catalog.part(shipment.to).filter(|_| !is_in(Bug::ShipmentNotRepeated));
+        let Some((topic, _)) = target else { return self.report(owed, LetterReport::Refused(shipment.producer)).await };
+        let settings = topic.settings.in_effect(&self.levels);
+        let packed = self.pack(owed, &shipment.runs, &settings).await?;
+        self.send(owed, shipment, packed, &settings).await
+    }
+
+    async fn pack(&self, owed: &Owed, runs: &[DeadRun], settings: &LogSettings) -> Result<Packing, Refusal> {
+        let allowed = usize::try_from(settings.max_message_bytes.min(settings.segment_bytes)).unwrap_or(0);
+        let envelope = Envelope {
+            max_bytes: allowed.min(self.max_batch_bytes),
+            keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
+            is_repeated: owed.shipment.is_some(),
+        };
+        let mut packing = Packing::new(owed.origin.clone(), runs, envelope);
+        if owed.config.as_ref().is_some_and(|config| config.copies) {
+            return self.post.pack(owed.key.1, packing).await;
+        }
+        while packing.wanted().is_some() {
+            packing.add_from(None);
+        }
+        Ok(packing)
+    }
+
+    async fn send(
+        &self,
+        owed: &Owed,
+        shipment: &Shipment,
+        packed: Packing,
+        settings: &LogSettings,
+    ) -> Result<(), Refusal> {
+        let Shipment { to, producer, .. } = *shipment;
+        let (wall_ms, records) = (self.post.wall_ms(), packed.letters);
+        let letters =
+            build::Batch { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
+        let bytes = letters.encode().ok_or(Refusal::MessageTooLarge)?;
+        drop(letters);
+        let (header, timestamp_type) = (Header::read(&bytes).ok_or(Refusal::CorruptMessage)?, settings.timestamp_type);
+        let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
+        match self.post.append(to, batch).await {
+            Ok(()) => self.report(owed, LetterReport::Arrived(producer)).await,
+            // Only a client that has used this producer id causes these. A letter may then be written twice, but is not lost.
+            Err(refusal @ (Refusal::InvalidProducerEpoch | Refusal::OutOfOrderSequence)) => {
+                self.report(owed, LetterReport::Refused(producer)).await.and(Err(refusal))
+            }
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    async fn create(&self, owed: &Owed, name: String) -> Result<(), Refusal> {
+        let configs = vec![(ENABLE_CONFIG.to_owned(), Some("true".to_owned()))];
+        match self.post.create_topic(CreateTopic { configs, ..CreateTopic::by_defaults(&name) }).await {
+            // No later attempt could succeed either.
+            Err(Refusal::InvalidTopic) => {
+                self.report(owed, LetterReport::Undeliverable(owed.runs.clone(), NoTopic::Missing(name))).await
+            }
+            created => created,
+        }
+    }
+
+    async fn new_producer(&self) -> Result<Producer, Refusal> {
+        let init = Command::InitProducer { id: None, timeout_ms: 0, expected: None, client: None };
+        expect_reply!(Reply::Producer, self.post.request(init).await?)
+    }
+
+    async fn report(&self, owed: &Owed, report: LetterReport) -> Result<(), Refusal> {
+        self.ask(ShareCommand::Letters(owed.key.clone(), report)).await.map(drop)
+    }
+
+    async fn ask(&self, command: ShareCommand) -> Result<Reply, Refusal> {
+        self.post.request(Command::Share(Box::new(command))).await
+    }
+}

@@ -1,0 +1,63 @@
+// Values with a schema, downloads, and a transaction as a whole.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { inspect } from '../stage/looks.mjs';
+import { Broker, broker, clients, scene } from '../stage/stage.mjs';
+
+await broker.endDemo();
+const SCHEMA = { type: 'record', name: 'Payment', fields: [{ name: 'cents', type: 'long' }, { name: 'state', type: { type: 'enum', name: 'State', symbols: ['OPEN', 'SETTLED'] } }] };
+const VALUES = [[0, 0, 0, 0, 7, 84, 2], [0, 0, 0, 0, 7, 84]].map((bytes) => ({ value: Buffer.from(bytes) }));
+
+scene('without a registry a value has its schema id, and with one it is decoded and found', async (tab) => {
+  await clients.send('framed', VALUES);
+  await tab.open('topics/framed?record=0.0');
+  await tab.lists('tr.record .value', ['schema 7, 6 B', 'schema 7, 7 B']);
+  await tab.says('.drawer', 'With console.schema_registry set, it is decoded.');
+
+  const registry = createServer((_, response) => response.end(JSON.stringify({ schema: JSON.stringify(SCHEMA) }))).listen(0, '127.0.0.1').unref();
+  await once(registry, 'listening');
+  const own = await new Broker().start({ 'console.schema_registry': `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (registry.address()).port}` });
+  await own.clients.send('framed', VALUES);
+  await tab.open('topics/framed?record=0.1', own);
+  await tab.says('.drawer', 'Schema 7, not decoded: it is cut off, or does not match its schema.');
+  await tab.open('topics/framed?search=settled&record=0.0');
+  await tab.lists('tr.record .value', ['{"cents":42,"state":"SETTLED"}']);
+  await tab.says('.drawer .bytes', /"cents": 42, "state": "SETTLED" } Avro, schema 7/);
+  await inspect(tab, 'decoded', { picture: true });
+  await tab.click('Send again');
+  await tab.says('.drawer', 'Stored in partition 0');
+  assert.equal((await own.clients.read('framed'))[2].value, VALUES[0].value.toString('base64'));
+});
+
+scene('the current view is downloaded in both formats', async (tab) => {
+  await clients.send('sheet', ['=cmd|calc', 'other', 'calc']);
+  await tab.open('topics/sheet?search=calc');
+  await tab.click('Download…');
+  await inspect(tab, 'download', { picture: true });
+  const file = async (/** @type {string} */ name) => {
+    const [download] = await Promise.all([tab.page.waitForEvent('download'), tab.page.getByRole('link', { name }).click()]);
+    return readFileSync(await download.path(), 'utf8').trim().split('\n');
+  };
+  assert.deepEqual((await file('Download JSON Lines')).map((line) => JSON.parse(line).value), ['=cmd|calc', 'calc']);
+  assert.deepEqual((await file('Download CSV')).map((line) => line.split(',')[5]), ['value', `"'=cmd|calc"`, '"calc"']);
+});
+
+scene('a record leads to everything that its transaction wrote', async (tab) => {
+  const transfer = await clients.begin('transfer', 'debits', [{ key: 'alice', value: '-5' }]);
+  await clients.send('debits', ['beside']);
+  await transfer.send('debits', [{ key: 'alice', value: '-1 fee' }]);
+  await transfer.send('credits', [{ key: 'bob', value: '+5' }]);
+  await transfer.commit();
+  await tab.open('topics/credits?record=0.0');
+  await tab.page.getByRole('link', { name: 'Everything that this transaction wrote' }).click();
+  await tab.says('.notice.good', 'It is committed.');
+  await tab.lists('h2', ['credits-0', 'debits-0', 'Offsets that it committed']);
+  await tab.lists('tbody tr', ['0 bob +5', '0 alice -5', '2 alice -1 fee']);
+  await inspect(tab, 'whole transaction', { picture: true });
+  tab.expectsRefusals = true;
+  await tab.open('transactions?of=debits&record=0.1');
+  await tab.says('.empty', 'This record was written without a transaction.');
+  await inspect(tab, 'no transaction');
+});

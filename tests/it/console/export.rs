@@ -1,0 +1,83 @@
+//! Downloads of a view.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use serde_json::json;
+
+use super::{OWN, fields, open, with_topic};
+use crate::broker::TestBroker;
+use crate::commands::told;
+use crate::process::child::eventually;
+use crate::produce_consume::{json_lines, play};
+use crate::raw::batch::{Batch, Codec};
+use crate::scrub::flip_last_byte;
+
+fn export(broker: &TestBroker, query: &str) -> String {
+    let answer = broker.ask(&format!("GET /v1/topics/t/export?{query}"), &OWN, "");
+    assert!(answer.status == 200 && answer.head.contains("attachment; filename=\"t."), "{}", answer.head);
+    String::from_utf8(answer.bytes()).unwrap()
+}
+
+#[test]
+fn an_export_has_the_whole_view_and_is_read_back() {
+    let (broker, mut client) = with_topic(2);
+    let odd = vec![(Some(vec![0xff]), None), (Some(Vec::new()), Some(b"=1+1".to_vec()))];
+    client.produce("t", 0, None, &Batch { records: odd, ..Batch::plain(1).headed("h", "v") });
+    let owner = open(&mut client, "x", 1);
+    client.end_txn_surely("x", owner, false);
+    open(&mut client, "y", 1);
+    (0..3).for_each(|_| assert_eq!(client.produce("t", 1, None, &Batch::plain(4_000).compressed(Codec::Gzip)).code, 0));
+
+    for (query, records) in
+        [("", 12_004), ("view=committed", 12_002), ("partition=1&from=offset:11990", 10), ("search=VALUE-3999", 3)]
+    {
+        assert_eq!(export(&broker, query).lines().count(), records, "{query}");
+    }
+    let aborted = &json_lines(&export(&broker, "partition=0"))[2]["transaction"];
+    assert_eq!(fields(aborted, "state marker_offset"), json!(["aborted", 3]));
+    let committed = export(&broker, "partition=0&view=committed");
+    play(&broker, &[("produce copy --json", &committed, 0, "wrote 2 records in topic copy\n")]);
+    assert_eq!(told(&broker, "consume copy --json").replace("\"copy\"", "\"t\""), committed);
+    let csv = "partition,offset,time,aborted,key,value,headers\r\n\
+               0,0,2023-11-14T22:13:20Z,false,\"base64:/w==\",\"\",\"h: v\"\r\n\
+               0,1,2023-11-14T22:13:20.001Z,false,\"\",\"'=1+1\",\"h: v\"\r\n";
+    assert_eq!(export(&broker, "partition=0&view=committed&format=csv"), csv);
+    for wrong in ["format=xml", "limit=5"] {
+        broker.call(&format!("GET /v1/topics/t/export?{wrong}"), "", 400);
+    }
+}
+
+/// With HTTP/1.1, a body is whole only if its last chunk is empty.
+fn begin(broker: &TestBroker) -> TcpStream {
+    let mut socket = TcpStream::connect(broker.running().console.unwrap()).unwrap();
+    socket.write_all(b"GET /v1/topics/t/export HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
+    socket
+}
+
+#[test]
+fn an_export_that_meets_damage_does_not_look_complete() {
+    let (broker, mut client) = with_topic(1);
+    (0..2).for_each(|_| assert_eq!(client.produce("t", 0, None, &Batch::plain(3_000)).code, 0));
+    let is_whole = || {
+        let mut bytes = Vec::new();
+        begin(&broker).read_to_end(&mut bytes).is_ok() && bytes.ends_with(b"\r\n0\r\n\r\n")
+    };
+    assert!(is_whole());
+    flip_last_byte(&broker.config().data_dir.join(format!("t-0/{:020}.log", 0)));
+    assert!(!is_whole());
+}
+
+#[test]
+fn two_exports_run_at_once_and_end_with_their_clients() {
+    let (broker, mut client) = with_topic(1);
+    // More than the sockets hold, so that both wait for their clients.
+    let large = Batch::plain(1).values(&"x".repeat(100_000), 9).compressed(Codec::Gzip);
+    (0..40).for_each(|_| assert_eq!(client.produce("t", 0, None, &large).code, 0));
+    let mut stalled = [begin(&broker), begin(&broker)];
+    stalled.iter_mut().for_each(|socket| socket.read_exact(&mut [0; 16]).unwrap());
+    let status = || broker.ask("GET /v1/topics/t/export?from=offset:360", &OWN, "").status;
+    assert_eq!(status(), 503);
+    drop(stalled);
+    eventually("a free place", || (status() == 200).then_some(()));
+}

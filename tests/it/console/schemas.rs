@@ -1,0 +1,129 @@
+//! Values with a schema id, against a registry that this test plays. `conformance/queues` uses a real one.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+
+use oncelog::config::{SchemaRegistry, Secret};
+use serde_json::{Value, json};
+
+use super::{column, fields, list};
+use crate::broker::TestBroker;
+use crate::process::child::{eventually, free_port, run};
+use crate::process::oncelog;
+use crate::produce_consume::json_lines;
+use crate::raw::batch::Batch;
+
+const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [{"name": "state", "type": "State"}]}"#;
+const STATE: &str = r#"{"type": "enum", "name": "State", "symbols": ["OPEN", "SHIPPED"]}"#;
+
+/// Answers one request. The user is `me`, with the password `secret`.
+fn answer(mut socket: TcpStream) {
+    let head: Vec<_> =
+        BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+    let (status, body) = match head[0].split(' ').nth(1).unwrap() {
+        _ if !head.iter().any(|line| line.ends_with("Basic bWU6c2VjcmV0")) => (401, json!({})),
+        "/api/schemas/ids/1" => {
+            (200, json!({"schema": ORDER, "references": [{"name": "State", "subject": "a/b", "version": 3}]}))
+        }
+        "/api/subjects/a%2Fb/versions/3" => (200, json!({"schema": STATE})),
+        "/api/schemas/ids/2" => (200, json!("<html>")),
+        "/api/schemas/ids/3" => (200, json!({"schema": "x".repeat(600_000)})),
+        _ => (404, json!({})),
+    };
+    let body = body.to_string();
+    // The client does not read a body that is too long.
+    drop(write!(socket, "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len()));
+}
+
+/// Returns its address, and the number of requests so far.
+fn registry() -> (String, Arc<AtomicUsize>) {
+    let (listener, requests) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicUsize::new(0)));
+    let (url, counted) = (format!("http://{}/api", listener.local_addr().unwrap()), Arc::clone(&requests));
+    thread::spawn(move || {
+        listener
+            .incoming()
+            .inspect(|_| _ = counted.fetch_add(1, Ordering::SeqCst))
+            .for_each(|socket| answer(socket.unwrap()))
+    });
+    (url, requests)
+}
+
+fn with_values(url: Option<&str>, password: &str) -> TestBroker {
+    let (user, password) = (Some("me".to_owned()), Some(Secret::new(password.to_owned())));
+    let registry = url.map(|url| SchemaRegistry { url: url.to_owned(), user, password, ca_file: None });
+    let broker = TestBroker::with(|config| config.console.registry = registry);
+    let mut client = broker.connect();
+    client.create_topic("t", 1);
+    let values =
+        [&b"\0\0\0\0\x01\x02"[..], b"\0\0\0\0\x01", b"\0\0\0\0\x02x", b"\0\0\0\0\x03x", b"\0\0\0\0\x04x", b"plain"];
+    client.produce(
+        "t",
+        0,
+        None,
+        &Batch { records: values.map(|value| (None, Some(value.to_vec()))).into(), ..Batch::plain(1) },
+    );
+    broker
+}
+
+/// What the console says about each value, once no lookup is pending.
+fn schemas(broker: &TestBroker) -> Vec<Value> {
+    let page = || broker.get("topics/t/records?from=oldest");
+    let page = eventually("the lookups", || Some(page()).filter(|page| !page.to_string().contains("not answered yet")));
+    list(&page["items"]).iter().map(|item| item["value"]["schema"].clone()).collect()
+}
+
+#[test]
+fn values_are_shown_and_searched_decoded_and_a_bad_schema_costs_only_its_own() {
+    let (url, requests) = registry();
+    let broker = with_values(Some(&url), "secret");
+    let shown = schemas(&broker);
+    assert_eq!(
+        json!([shown[0]["format"], shown[0]["decoded"]["text"], shown[5]]),
+        json!(["Avro", r#"{"state":"SHIPPED"}"#, null])
+    );
+    for (schema, why) in shown[1..].iter().zip(["cut off", "not a schema", "too long", "does not have"]) {
+        assert!(schema["error"].as_str().unwrap().contains(why), "{schema}");
+    }
+    let asked = requests.load(Ordering::SeqCst);
+    assert_eq!(column(&broker.get("topics/t/records?search=shipped&until=2")["items"], "offset"), json!([0]));
+    assert_eq!(requests.load(Ordering::SeqCst), asked, "the schema is cached");
+
+    let consume = |flags: &str| {
+        let mut command = oncelog(broker.dir().path());
+        command.args(format!("consume t --bootstrap {} {flags}", broker.address()).split(' '));
+        command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY", &url).env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_USER", "me");
+        run(command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_PASSWORD", "secret")).stdout
+    };
+    assert_eq!(
+        consume("--max-records 2"),
+        "{\"state\":\"SHIPPED\"}\n(schema 1, 5 bytes, not decoded: it is cut off, or does not match its schema)\n"
+    );
+    assert_eq!(consume("--raw --max-records 1"), "\0\0\0\0\x01\x02\n");
+    let found = json_lines(&consume("--json --search shipped"));
+    assert_eq!(
+        json!([found.len(), found[0]["value"], found[0]["value_schema"]["decoded"]]),
+        json!([1, "\0\0\0\0\x01\x02", {"state": "SHIPPED"}])
+    );
+}
+
+#[test]
+fn a_registry_that_is_absent_away_silent_or_locked_leaves_the_schema_id() {
+    let (silent, (url, _)) = (TcpListener::bind("127.0.0.1:0").unwrap(), registry());
+    for (url, why) in [
+        (None, None),
+        (Some(format!("http://127.0.0.1:{}", free_port())), Some("cannot be reached")),
+        (Some(format!("http://{}", silent.local_addr().unwrap())), Some("has not answered within")),
+        (Some(url), Some("refuses the login")),
+    ] {
+        let shown = schemas(&with_values(url.as_deref(), "wrong"));
+        let error = shown[0]["error"].as_str();
+        assert_eq!((shown.len(), fields(&shown[0], "id decoded")), (6, json!([1, null])));
+        assert!(
+            error.is_some() == why.is_some() && error.unwrap_or_default().contains(why.unwrap_or_default()),
+            "{error:?}"
+        );
+    }
+}

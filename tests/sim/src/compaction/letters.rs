@@ -1,0 +1,160 @@
+//! The broker's own courier, one request at a time, and what its dead-letter topic holds.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use super::Records;
+use crate::config::Config;
+use crate::dice::Dice;
+use crate::engine::batch::contents::Contents;
+use crate::engine::batch::samples::assemble;
+use crate::engine::catalog::{CreateTopic, ResourceKind};
+use crate::engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
+use crate::engine::{Offset, PartitionId, Refusal, ReplyTo};
+use crate::runtime::broker::Batch;
+use crate::runtime::courier::{Courier, Post};
+use crate::runtime::harness::Harness;
+use crate::runtime::messages::{Command, Reply};
+use crate::runtime::partition::published::Availability;
+
+pub(super) const TOPIC: &str = "dlq.table";
+
+enum Request {
+    Command(Command),
+    Pack(PartitionId, Packing),
+    Append(PartitionId, Batch),
+}
+
+enum Answer {
+    Reply(Reply),
+    Packed(Packing),
+}
+
+/// Where the courier leaves a request, and finds its answer.
+#[derive(Clone, Default)]
+struct Counter(Rc<RefCell<(Option<Request>, Option<Answer>)>>);
+
+impl Counter {
+    async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
+        self.0.borrow_mut().0 = Some(request);
+        match poll_fn(|_| self.0.borrow_mut().1.take().map_or(Poll::Pending, Poll::Ready)).await {
+            Answer::Reply(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) => Err(refusal),
+            answer => Ok(answer),
+        }
+    }
+}
+
+impl Post for Counter {
+    async fn request(&self, command: Command) -> Result<Reply, Refusal> {
+        let Answer::Reply(reply) = self.ask(Request::Command(command)).await? else { panic!("no reply") };
+        Ok(reply)
+    }
+
+    async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal> {
+        let Answer::Packed(packed) = self.ask(Request::Pack(from, packing)).await? else { panic!("not packed") };
+        Ok(packed)
+    }
+
+    async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
+        let answer = self.ask(Request::Append(to, batch)).await?;
+        assert!(matches!(answer, Answer::Reply(Reply::Produced(_))), "an append has another reply");
+        Ok(())
+    }
+
+    async fn create_topic(&self, _: CreateTopic) -> Result<(), Refusal> {
+        panic!("the courier creates a topic although that is off")
+    }
+
+    fn wall_ms(&self) -> i64 {
+        0
+    }
+}
+
+pub(super) struct Letters {
+    pub(super) part: PartitionId,
+    counter: Counter,
+    courier: Pin<Box<dyn Future<Output = ()>>>,
+    asked: Option<ReplyTo>,
+    /// While it is not calm, some appends get no answer although they are stored.
+    pub(super) is_calm: bool,
+}
+
+impl Letters {
+    pub(super) fn new(harness: &mut Harness) -> Self {
+        let part = harness.topic(TOPIC, 1)[0];
+        super::workers::configure_as(harness, ResourceKind::TOPIC, TOPIC, &[(ENABLE_CONFIG, "true")]);
+        Self::starting(part)
+    }
+
+    /// A courier as it is after a start.
+    pub(super) fn starting(part: PartitionId) -> Self {
+        let counter = Counter::default();
+        let mut courier = Courier::new(counter.clone(), &Config::builtin());
+        let rounds = async move {
+            loop {
+                drop(courier.round().await);
+            }
+        };
+        Self { part, counter, courier: Box::pin(rounds), asked: None, is_calm: false }
+    }
+
+    /// Lets the courier go on to its next request.
+    pub(super) fn act(&mut self, harness: &mut Harness, dice: &mut Dice) {
+        if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
+            self.counter.0.borrow_mut().1 = Some(Answer::Reply(harness.take_reply(to)));
+        }
+        assert!(self.courier.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        let (request, answer) = &mut *self.counter.0.borrow_mut();
+        let unanswered = Answer::Reply(Reply::Refused(Refusal::NotLeaderOrFollower));
+        match request.take() {
+            None => {}
+            Some(Request::Command(command)) => self.asked = Some(harness.send(command)),
+            Some(Request::Pack(from, packing)) => *answer = Some(pack(harness, from, packing).unwrap_or(unanswered)),
+            Some(Request::Append(to, batch)) => {
+                self.asked =
+                    Some(harness.send_batch(batch.bytes, None, to)).filter(|_| self.is_calm || !dice.once_in(10));
+                *answer = self.asked.is_none().then_some(unanswered);
+            }
+        }
+    }
+
+    /// Returns the offsets that have letters, or `None` while the topic cannot be read.
+    pub(super) fn check(&self, harness: &Harness, truth: &Records) -> Option<BTreeMap<Offset, bool>> {
+        let view = Some(harness.published(self.part)).filter(|view| view.availability == Availability::Open)?;
+        let mut lettered = BTreeMap::new();
+        for batch in harness.read_span(self.part, 0, view.high_watermark) {
+            let bytes = assemble(&batch.header, &batch.payload);
+            for letter in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
+                let (_, named) = letter.headers().find(|(name, _)| *name == OFFSET_HEADER.as_bytes()).unwrap();
+                let offset: Offset = str::from_utf8(named.unwrap()).unwrap().parse().unwrap();
+                let copy = letter.key.map(|key| (key.to_vec(), letter.value.map(<[u8]>::to_vec)));
+                assert!(
+                    copy.is_none() || copy.as_ref() == truth.get(&offset),
+                    "the letter of {offset} has another record"
+                );
+                assert_eq!(
+                    lettered.insert(offset, copy.is_some()),
+                    None,
+                    "G-709: the record at {offset} has two letters"
+                );
+            }
+        }
+        Some(lettered)
+    }
+}
+
+fn pack(harness: &Harness, from: PartitionId, mut packing: Packing) -> Option<Answer> {
+    let view = Some(harness.published(from)).filter(|view| view.availability == Availability::Open)?;
+    while let Some(offset) = packing.wanted() {
+        let rest =
+            if offset < view.log_start { Vec::new() } else { harness.read_span(from, offset, view.high_watermark) };
+        let found = rest.first().filter(|batch| batch.header.base_offset <= offset);
+        let bytes = found.map(|batch| assemble(&batch.header, &batch.payload));
+        packing.add_from(bytes.as_ref().map(|bytes| Contents::of(bytes, usize::MAX).unwrap()).as_ref());
+    }
+    Some(Answer::Packed(packing))
+}
