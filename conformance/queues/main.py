@@ -72,7 +72,8 @@ def poison(given):
         each_once("dead letters", poisoned, sorted(it.value.decode() for it in broker.read("dlq.jobs", isolation)))
     same("accepted jobs", set(jobs) - set(poisoned), accepted())
     for expected in (len(poisoned), 0):
-        same("jobs sent back", expected, json.loads(oncelog(broker, "group", "redrive", "workers", "--json"))["records"])
+        report = json.loads(oncelog(broker, "group", "redrive", "workers", "--json"))
+        same("jobs sent back", expected, report["records"])
     same("jobs after the redrive", Counter(jobs + poisoned), Counter(it.value.decode() for it in broker.read("jobs")))
     broker.kill()
     kills = f"{given.kills} kills, {interrupted} of them amid work"

@@ -24,7 +24,8 @@ ORDER = {"id": 2**62 + 1, "tags": ["a", "Größe"], "customer": {"name": "Zoë"}
 DEEP = 5_000
 PROTO_FILES = {
     "customer.proto": 'syntax = "proto3"; package shop; message Customer { string name = 1; }',
-    "order.proto": """syntax = "proto3"; package shop; import "customer.proto"; import "google/protobuf/timestamp.proto";
+    "order.proto": """syntax = "proto3"; package shop;
+        import "customer.proto"; import "google/protobuf/timestamp.proto";
         message Other { string unused = 1; }
         message Order { int64 id = 1; repeated string tags = 2; Customer customer = 3; map<string, int32> counts = 4;
                         bool paid = 5; google.protobuf.Timestamp at = 6; Order earlier = 7; }""",
@@ -74,6 +75,11 @@ def protobuf(client, context):
     return value, {**ORDER, "at": AT}, value[:7] + nested
 
 
+def reasons(broker, topic, url):
+    lines = oncelog(broker, "consume", topic, "--schema-registry", url, "--json").split("\n")[:-1]
+    return [json.loads(line)["value_schema"].get("error", "") for line in lines]
+
+
 def schemas(_):
     storage = Broker("registry-storage")
     storage.start()
@@ -81,7 +87,8 @@ def schemas(_):
     registry.start()
     broker = Broker("schemas", [f"console.schema_registry={registry.url}"])
     broker.start()
-    client, formats = SchemaRegistryClient({"url": registry.url}), {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
+    client = SchemaRegistryClient({"url": registry.url})
+    formats = {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
     for name, make in formats.items():
         topic = make.__name__
         value, meaning, deep = make(client, SerializationContext(topic, MessageField.VALUE))
@@ -96,15 +103,16 @@ def schemas(_):
 
         until(f"the console has the schema of {topic}", lambda: "not answered yet" not in str(page()))
         shown, *others = page()
-        same(f"{name} in the console", (name, meaning), (shown["format"], shown["decoded"] and json.loads(shown["decoded"]["text"])))
-        printed, *labels = oncelog(broker, "consume", topic, "--schema-registry", registry.url).splitlines()
+        decoded = shown["decoded"] and json.loads(shown["decoded"]["text"])
+        same(f"{name} in the console", (name, meaning), (shown["format"], decoded))
+        printed = oncelog(broker, "consume", topic, "--schema-registry", registry.url, "--max-records", "1")
         same(f"{name} from consume", meaning, json.loads(printed))
-        for why, schema, label in zip(flawed, others, labels, strict=True):
+        for why, schema, label in zip(flawed, others, reasons(broker, topic, registry.url)[1:], strict=True):
             check(why in schema["error"] and why in label, f"{name}, {why}: {schema}, {label}")
         # Only the decoded value has this number as text.
         same(f"{name} in a search", [shown], page(f"&search=id%22:{ORDER['id']}")[:1])
     registry.kill()
-    labels = oncelog(broker, "consume", "avro", "--schema-registry", registry.url).splitlines()
+    labels = reasons(broker, "avro", registry.url)
     check(len(labels) == 4 and "cannot be reached" in labels[0], f"without the registry: {labels}")
     broker.kill()
     storage.kill()

@@ -45,7 +45,7 @@ export type Txn = {
   ref: string, transactional_id: string | null, producer_id: number, producer_epoch: number, partition: number, state: 'open' | 'committed' | 'aborted', first_offset: number, marker_offset: number | null,
   records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
 };
-export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, unreadable: number[] };
+export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, undecoded: number, unreadable: number[] };
 export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null, offsets_left: number };
 /** Pages that follow each other, without the `dropped` rows that were read first. */
 export type Stretch = Log & { dropped: number };
@@ -70,7 +70,7 @@ export type Run = Place & { first_offset: number, last_offset: number };
 export type Lock = Run & { member_id: string, client_id: string | null, attempt: number, until_unix_ms: number };
 export type GivenUp = Run & { attempts: number, cause: 'rejected' | 'exhausted', dropped: boolean };
 export type Queue = { locks: Lock[], given_up: GivenUp[], delivery_limit: number | null, dead_letters: { topic: string | null, copies: boolean, problem: string | null } | null };
-export type Redriven = { topic: string, records: number, from_copies: number, lost: number, aborted: number, has_more: boolean };
+export type Redriven = { topic: string, records: number, targets: Record<string, number>, from_copies: number, lost: number, aborted: number, has_more: boolean };
 export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };

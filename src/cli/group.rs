@@ -7,11 +7,12 @@ use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
-use super::table::{done, escape, json, or_dash, table, with_header};
+use super::table::{done, escape, json, or_dash, table, warn, with_header};
 use crate::client::{
     self, ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
 };
 use crate::engine::group::GroupType;
+use crate::engine::group::share::letters::{ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
 use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -70,9 +71,11 @@ impl Group {
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
             GroupCommand::Reset(reset) => broker.with_cluster(async |cluster| reset.run(cluster, as_json).await),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
-            GroupCommand::Set { name, changes } => {
-                broker.with_cluster(async |cluster| changes.apply(cluster, Configured::Group, name, as_json).await)
-            }
+            GroupCommand::Set { name, changes } => broker.with_cluster(async |cluster| {
+                let said = changes.apply(cluster, Configured::Group, name, as_json).await?;
+                warn_of_letter_topic(cluster, name).await;
+                Ok(said)
+            }),
             GroupCommand::Redrive(redrive) => redrive.run(broker, as_json),
             GroupCommand::Delete { name } => broker.with_cluster(async |cluster| {
                 cluster.delete_group(name).await.map_err(|failure| explain("group", name, &failure))?;
@@ -110,6 +113,9 @@ impl Group {
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
         let output = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
+        if output.kind == GroupType::Share.name() {
+            warn_of_letter_topic(cluster, name).await;
+        }
         if self.json {
             return json(&output);
         }
@@ -142,6 +148,25 @@ impl Group {
 /// Escapes text for a table. Empty text becomes `-`.
 fn cell(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { escape(text) }
+}
+
+/// The user may lack the rights to find this out, which is no reason to fail the command.
+async fn warn_of_letter_topic(cluster: &mut Cluster, group: &str) {
+    let value_of = |all: Vec<Setting>, name: &str| all.into_iter().find(|it| it.name == name)?.value;
+    let Ok(configs) = cluster.group_settings(group).await else { return };
+    let Some(topic) = value_of(configs, TOPIC_CONFIG).filter(|name| !name.is_empty()) else { return };
+    let why = match cluster.settings(&topic).await.map(|all| value_of(all, ENABLE_CONFIG)) {
+        Ok(enabled) if !enabled.as_deref().is_some_and(|it| it.eq_ignore_ascii_case("true")) => {
+            NoTopic::NotEnabled(topic).to_string()
+        }
+        Err(failure)
+            if failure.name().is_some_and(|name| name.contains("TOPIC") && !name.contains("AUTHORIZATION")) =>
+        {
+            format!("{}, unless the broker creates it (groups.dead_letter_auto_create)", NoTopic::Missing(topic))
+        }
+        Ok(_) | Err(_) => return,
+    };
+    warn(&format!("records that the group gives up are dropped, because {why}"));
 }
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {

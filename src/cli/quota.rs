@@ -71,7 +71,10 @@ pub struct Entity {
 
 fn rate(text: &str) -> Result<(String, u64), String> {
     let (key, value) = values::setting(text)?;
-    Ok((key, value.parse().map_err(|_| "write a whole number of bytes per second")?))
+    let in_unit =
+        |(unit, shift): (&str, u32)| value.strip_suffix(unit)?.trim().parse::<u64>().ok()?.checked_mul(1 << shift);
+    let bytes = [("", 0), ("KiB", 10), ("MiB", 20), ("GiB", 30)].into_iter().find_map(in_unit);
+    Ok((key, bytes.ok_or("write a whole number of bytes per second, or of KiB, MiB or GiB")?))
 }
 
 /// The name of each part of an entity. A default has none.

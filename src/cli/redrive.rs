@@ -63,13 +63,14 @@ impl Redrive {
         let verb = if self.dry_run { "would be sent back" } else { "sent back in one transaction" };
         let notes = [
             (sent.from_copies, "deleted, and sent from their copies, without headers"),
-            (sent.lost, "deleted, and lost, because their letters have no copies"),
+            (sent.lost, "deleted, and lost, because their letters have no copies or their topics are gone"),
             (sent.aborted, "aborted by their producers, and not sent"),
         ];
         let mut lines = vec![match sent.records {
             0 => format!("{} has no record of group {} to send back", escape(&sent.topic), escape(&self.name)),
             _ => format!("{records} from {} {verb}", escape(&sent.topic)),
         }];
+        lines.extend(sent.targets.iter().map(|(topic, count)| format!("to {}: {count}", escape(topic))));
         lines.extend(notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{note}: {count}")));
         lines.extend(sent.has_more.then(|| "more letters may be left: run the command again".to_owned()));
         lines.join("\n")

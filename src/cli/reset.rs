@@ -68,20 +68,21 @@ impl Reset {
     /// Commits the new offsets, unless this is a dry run, and returns the output.
     pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
         let wrong = |failure: ClientError| explain("group", &self.name, &failure);
-        let is_active = match cluster.group(&self.name).await {
-            Ok(group) if group.kind == GroupType::Share => {
-                let name = escape(&self.name);
-                return Err(format!("{name} is a share group: reset it in the console or with kafka-share-groups"));
-            }
-            Ok(group) => !group.members.is_empty(),
+        let (is_active, is_share) = match cluster.group(&self.name).await {
+            Ok(group) => (!group.members.is_empty(), group.kind == GroupType::Share),
             // A group may be given its first offsets before it has ever had a member.
-            Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => false,
+            Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => (false, false),
             Err(failure) => return Err(wrong(failure)),
         };
         if is_active && !self.dry_run {
             return Err(wrong(ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP }));
         }
-        let committed = cluster.all_committed(&self.name).await.map_err(wrong)?;
+        let committed = if is_share {
+            let starts = cluster.start_offsets(&self.name).await.map_err(wrong)?;
+            starts.into_iter().map(|(part, start)| (part, start.offset)).collect()
+        } else {
+            cluster.all_committed(&self.name).await.map_err(wrong)?
+        };
         let parts = self.chosen(cluster, &committed).await?;
         let targets = self.target.offsets(cluster, &parts).await?;
         let row = |(part, to): (&PartitionName, &i64)| {
@@ -89,8 +90,10 @@ impl Reset {
             Row { topic: part.topic.to_string(), partition: part.index, from, to: *to }
         };
         let rows: Vec<Row> = targets.iter().map(row).collect();
-        if !self.dry_run {
-            cluster.reset(&self.name, &targets).await.map_err(wrong)?;
+        match (self.dry_run, is_share) {
+            (true, _) => {}
+            (false, true) => cluster.set_start_offsets(&self.name, &targets).await.map_err(wrong)?,
+            (false, false) => cluster.reset(&self.name, &targets).await.map_err(wrong)?,
         }
         if as_json {
             return json(&rows);

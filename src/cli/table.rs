@@ -98,3 +98,9 @@ mod tests {
         assert_eq!(table(&long).chars().count(), CELL_CHARS + 1 + 2 + 100_000 + 1);
     }
 }
+
+/// Tells the user something on standard error. A closed one must not stop the command.
+pub(super) fn warn(sentence: &str) {
+    use std::io::Write;
+    drop(writeln!(std::io::stderr(), "oncelog: {}", sentence.replace(char::is_control, " ")));
+}

@@ -6,13 +6,15 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
 use crate::engine::batch::contents::StoredRecord;
 use crate::engine::group::share::letters::{
-    GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, TOPIC_CONFIG, TOPIC_HEADER, stand_in_key,
+    GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, REDRIVE_SUFFIX, TOPIC_CONFIG, TOPIC_HEADER, TOPIC_ID_HEADER,
+    stand_in_key,
 };
 use crate::engine::{SortedMap, sort_by_key};
 
@@ -20,9 +22,14 @@ use crate::engine::{SortedMap, sort_by_key};
 const BATCH_BYTES: usize = 64 << 10;
 /// How many bytes of letters are held before their records are sent.
 const LETTER_BYTES: usize = 1 << 20;
-/// A record that is this much newer than its letter is another one, in a topic that was created again.
+/// The records of a *round* of letters are sent before the time limit is checked again. A round that takes less than
+/// this doubles the number of letters in the next.
+const QUICK_ROUND: Duration = Duration::from_millis(250);
+const FIRST_ROUND: usize = 8;
+/// Where a letter has no topic id, a record that is this much newer is another one, in a topic that was created again.
 const CLOCK_SKEW_MS: i64 = 60_000;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const MESSAGE_TOO_LARGE: i16 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,9 +60,11 @@ pub struct Redriven {
     pub dry_run: bool,
     pub topic: String,
     pub records: u64,
+    /// How many of `records` go to each topic. The letters name them, so a user who may write those chooses them.
+    pub targets: SortedMap<String, u64>,
     /// How many of `records` were deleted, and are sent from the copies in their letters, without headers.
     pub from_copies: u64,
-    /// Letters without a copy whose records are deleted.
+    /// Letters without a copy whose records are deleted, and those whose partitions are.
     pub lost: u64,
     /// Letters of records that were aborted. Sending those would show them to `read_committed` consumers.
     pub aborted: u64,
@@ -70,7 +79,7 @@ pub enum RedriveError {
     #[error("the group has no {TOPIC_CONFIG}")]
     NoTopic,
     #[error(
-        "nothing was sent back: offset {2} of {0}-{1} is deleted, and its letter has no copy; skip lost records to go on"
+        "nothing was sent back: offset {2} of {0}-{1} is deleted, and its letter has no copy or its topic is gone; skip lost records to go on"
     )]
     Lost(String, i32, i64),
     #[error(
@@ -85,7 +94,16 @@ pub enum RedriveError {
 struct Letter {
     offset: i64,
     written_ms: i64,
+    topic_id: Option<String>,
     copy: Option<Record>,
+}
+
+/// A partition as it was before the redrive wrote to it.
+#[derive(Clone)]
+struct Target {
+    end: i64,
+    /// It is asked for only if a letter has one.
+    topic_id: Option<String>,
 }
 
 /// A redrive in progress.
@@ -96,6 +114,10 @@ struct Run<'a> {
     /// The letters whose records are not sent yet, by the partition of those records.
     letters: SortedMap<PartitionName, Vec<Letter>>,
     letter_bytes: usize,
+    /// How many letters the round has, and may have.
+    round: (usize, usize),
+    /// `None` for a partition that does not exist.
+    targets: SortedMap<PartitionName, Option<Target>>,
     taken: u64,
     batch: Vec<Record>,
     batch_bytes: usize,
@@ -110,7 +132,8 @@ impl Redrive<'_> {
                 named.and_then(|it| it.value).filter(|name| !name.is_empty()).ok_or(RedriveError::NoTopic)?
             }
         };
-        let (id, parts) = (format!("{}.redrive", self.group), cluster.topic(&topic).await?.parts().collect::<Vec<_>>());
+        let (id, parts) =
+            (format!("{}{REDRIVE_SUFFIX}", self.group), cluster.topic(&topic).await?.parts().collect::<Vec<_>>());
         // This ends an earlier redrive, so the position that is read next is final.
         let producer = match self.mode {
             Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,
@@ -118,8 +141,18 @@ impl Redrive<'_> {
         };
         let (done, letters) =
             (Redriven { dry_run: self.mode == Mode::Count, topic, ..Redriven::default() }, SortedMap::new());
-        let mut run =
-            Run { plan: self, producer, done, letters, letter_bytes: 0, taken: 0, batch: Vec::new(), batch_bytes: 0 };
+        let mut run = Run {
+            plan: self,
+            producer,
+            done,
+            letters,
+            letter_bytes: 0,
+            round: (0, FIRST_ROUND),
+            targets: SortedMap::new(),
+            taken: 0,
+            batch: Vec::new(),
+            batch_bytes: 0,
+        };
         match Box::pin(run.send_all(&id, &parts)).await {
             Ok(true) => run.producer.end(true).await.map_err(RedriveError::Unconfirmed)?,
             Ok(false) => {}
@@ -165,23 +198,29 @@ impl Run<'_> {
         while !left.is_empty() && !self.is_at_limit() {
             let Some(read) = self.fetch(part, left.start).await? else { continue };
             for batch in &read.batches {
-                let contents = decompress(batch, self.plan.max_batch_bytes)?;
-                let records: Vec<_> = contents.records().collect::<Result<_, _>>().map_err(ClientError::from)?;
-                for record in records {
-                    if !left.contains(&record.offset) {
-                        continue;
-                    } else if self.is_at_limit() {
-                        return Ok(record.offset);
-                    }
-                    self.take(&record);
-                    if self.letter_bytes >= LETTER_BYTES {
-                        self.send_letters().await?;
-                    }
+                if let Some(untaken) = self.take_batch(batch, &left).await? {
+                    return Ok(untaken);
                 }
             }
             left.start = read.next.min(left.end);
         }
         Ok(left.start)
+    }
+
+    /// Returns the offset of the next letter if a limit is reached.
+    async fn take_batch(&mut self, batch: &Bytes, wanted: &Range<i64>) -> Result<Option<i64>, RedriveError> {
+        let contents = decompress(batch, self.plan.max_batch_bytes)?;
+        let records: Vec<_> = contents.records().collect::<Result<_, _>>().map_err(ClientError::from)?;
+        for record in records.into_iter().filter(|record| wanted.contains(&record.offset)) {
+            if self.is_at_limit() {
+                return Ok(Some(record.offset));
+            }
+            self.take(&record);
+            if self.letter_bytes >= LETTER_BYTES || self.round.0 >= self.round.1 {
+                self.send_letters().await?;
+            }
+        }
+        Ok(None)
     }
 
     /// Returns `None` if a quota has held the records back.
@@ -197,45 +236,89 @@ impl Run<'_> {
         header(GROUP_HEADER).filter(|group| *group == self.plan.group)?;
         let (topic, index) = (header(TOPIC_HEADER)?, header(PARTITION_HEADER)?.parse().ok()?);
         let offset = header(OFFSET_HEADER)?.parse().ok()?;
-        let key = record.key.filter(|key| *key != stand_in_key(topic, index, offset));
+        let key = record.key.filter(|key| *key != stand_in_key(self.plan.group, topic, index, offset));
         let copy = key.or(record.value).map(|_| Record {
             key: key.map(<[u8]>::to_vec),
             headers: Vec::new(),
             ..to_send(record)
         });
-        let letter = Letter { offset, written_ms: record.timestamp, copy };
+        let letter =
+            Letter { offset, written_ms: record.timestamp, topic_id: header(TOPIC_ID_HEADER).map(str::to_owned), copy };
+        self.round.0 += 1;
         self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
         (self.taken, self.letter_bytes) = (self.taken + 1, self.letter_bytes + record.size);
         Some(())
     }
 
     async fn send_letters(&mut self) -> Result<(), RedriveError> {
-        self.letter_bytes = 0;
-        for (part, mut letters) in std::mem::take(&mut self.letters) {
-            sort_by_key(&mut letters, |letter| -letter.offset);
-            while let Some(first) = letters.last().map(|letter| letter.offset) {
-                match self.fetch(&part, first).await {
-                    Ok(Some(read)) => self.send_from(&read, &mut letters).await?,
-                    Ok(None) => {}
-                    Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
-                        self.send_next(&part, &mut letters, None).await?
-                    }
-                    Err(failure) => return Err(failure.into()),
-                }
+        let began = Instant::now();
+        for (part, letters) in std::mem::take(&mut self.letters) {
+            match self.target(&part, &letters).await? {
+                Some(target) => self.send_to(&part, &target, letters).await?,
+                None => letters.iter().try_for_each(|letter| self.lose(&part, letter.offset))?,
             }
-            self.flush(&part).await?;
         }
+        let (taken, limit) = self.round;
+        self.round = (0, if began.elapsed() < QUICK_ROUND { limit.max(2 * taken) } else { limit.div_ceil(2) });
+        self.letter_bytes = 0;
         Ok(())
+    }
+
+    async fn target(&mut self, part: &PartitionName, letters: &[Letter]) -> Result<Option<Target>, ClientError> {
+        let cluster = self.producer.cluster();
+        let mut target = match self.targets.get(part) {
+            Some(known) => known.clone(),
+            None => match cluster.offset(part, Isolation::ReadUncommitted, OffsetSpec::End).await {
+                Err(failure) if failure.code() == Some(UNKNOWN_TOPIC_OR_PARTITION) => None,
+                end => Some(Target { end: end?, topic_id: None }),
+            },
+        };
+        if let Some(Target { topic_id: topic_id @ None, .. }) = &mut target
+            && letters.iter().any(|letter| letter.topic_id.is_some())
+        {
+            *topic_id = Some(cluster.topic_id(&part.topic).await?);
+        }
+        self.targets.insert(part.clone(), target.clone());
+        Ok(target)
+    }
+
+    async fn send_to(
+        &mut self,
+        part: &PartitionName,
+        target: &Target,
+        mut letters: Vec<Letter>,
+    ) -> Result<(), RedriveError> {
+        sort_by_key(&mut letters, |letter| -letter.offset);
+        let may_be_there = |letter: &Letter| {
+            letter.offset < target.end && (letter.topic_id.is_none() || letter.topic_id == target.topic_id)
+        };
+        let (mut letters, mut deleted): (Vec<_>, Vec<_>) = letters.into_iter().partition(may_be_there);
+        while !deleted.is_empty() {
+            self.send_next(part, &mut deleted, None).await?;
+        }
+        while let Some(first) = letters.last().map(|letter| letter.offset) {
+            match self.fetch(part, first).await {
+                Ok(Some(read)) => self.send_from(&read, &mut letters).await?,
+                Ok(None) => {}
+                Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
+                    self.send_next(part, &mut letters, None).await?;
+                }
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        Ok(self.flush(part).await?)
+    }
+
+    fn lose(&mut self, part: &PartitionName, offset: i64) -> Result<(), RedriveError> {
+        self.done.lost += 1;
+        let may_skip = self.plan.skips_lost || self.plan.mode == Mode::Count;
+        if may_skip { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) }
     }
 
     /// Settles the letters whose records this fetch has or would have. The next letter is the last in `letters`.
     async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
         if read.next == read.from {
-            let end = self.producer.cluster().offset(&read.part, Isolation::ReadUncommitted, OffsetSpec::End).await?;
-            if read.from < end {
-                return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
-            }
-            return self.send_next(&read.part, letters, None).await;
+            return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
         }
         for batch in &read.batches {
             if letters.last().is_none_or(|letter| letter.offset >= read.next) {
@@ -279,16 +362,12 @@ impl Run<'_> {
         letters: &mut Vec<Letter>,
         found: Option<&StoredRecord<'_>>,
     ) -> Result<(), RedriveError> {
-        let Some(Letter { offset, written_ms, copy }) = letters.pop() else { return Ok(()) };
+        let Some(Letter { offset, written_ms, topic_id, copy }) = letters.pop() else { return Ok(()) };
         let original = found.filter(|record| match &copy {
             Some(copy) => (record.key, record.value) == (copy.key.as_deref(), copy.value.as_deref()),
-            None => record.timestamp <= written_ms.saturating_add(CLOCK_SKEW_MS),
+            None => topic_id.is_some() || record.timestamp <= written_ms.saturating_add(CLOCK_SKEW_MS),
         });
-        let Some(record) = original.map(to_send).or(copy) else {
-            self.done.lost += 1;
-            let may_skip = self.plan.skips_lost || self.plan.mode == Mode::Count;
-            return if may_skip { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) };
-        };
+        let Some(record) = original.map(to_send).or(copy) else { return self.lose(part, offset) };
         let bytes = original.map_or_else(|| record.key.iter().chain(&record.value).map(Vec::len).sum(), |it| it.size);
         if self.batch_bytes + bytes > BATCH_BYTES {
             self.flush(part).await?;
@@ -296,6 +375,7 @@ impl Run<'_> {
         self.batch.push(record);
         self.batch_bytes += bytes + size_of::<Record>();
         self.done.records += 1;
+        *self.done.targets.entry(part.topic.to_string()).or_default() += 1;
         self.done.from_copies += u64::from(original.is_none());
         Ok(())
     }

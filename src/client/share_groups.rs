@@ -1,8 +1,13 @@
-//! Requests that describe share groups (KIP-932) and their start offsets.
+//! Requests that describe share groups (KIP-932) and their start offsets, and move those.
 
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition as AlteredPartition, AlterShareGroupOffsetsRequestTopic as AlteredTopic,
+};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::share_group_describe_response::{Member, TopicPartitions};
-use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest};
+use kafka_protocol::messages::{
+    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
+};
 
 use super::cluster::{Recipient, text};
 use super::connection::unreadable;
@@ -51,6 +56,27 @@ impl Cluster {
             members: group.members.iter().map(describe).collect(),
             kind: GroupType::Share,
         }))
+    }
+
+    /// Moves the start offsets of a group without members.
+    pub async fn set_start_offsets(
+        &mut self,
+        name: &str,
+        starts: &SortedMap<PartitionName, i64>,
+    ) -> Result<(), ClientError> {
+        const API: &str = "AlterShareGroupOffsets";
+        let mut topics: SortedMap<&str, Vec<AlteredPartition>> = SortedMap::new();
+        for (part, start) in starts {
+            let partition = AlteredPartition::default().with_partition_index(part.index).with_start_offset(*start);
+            topics.entry(&part.topic).or_default().push(partition);
+        }
+        let topic = |(name, all)| AlteredTopic::default().with_topic_name(text(name).into()).with_partitions(all);
+        let request = AlterShareGroupOffsetsRequest::default().with_group_id(text(name).into());
+        let request = request.with_topics(topics.into_iter().map(topic).collect());
+        let response = self.call(&Recipient::Group(name.to_owned()), 0..=0, &request).await?;
+        ClientError::check_code(API, response.error_code, None)?;
+        let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        partitions.try_for_each(|partition| ClientError::check_code(API, partition.error_code, None))
     }
 
     pub async fn start_offsets(&mut self, name: &str) -> Result<SortedMap<PartitionName, ShareStart>, ClientError> {

@@ -14,6 +14,8 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
+use crate::engine::TopicId;
+use crate::engine::log::epochs::topic_id_text;
 use crate::engine::{SortedMap, sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,6 +82,16 @@ impl Cluster {
             response.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
         ClientError::check_code("Metadata", metadata.error_code, None)?;
         Ok(topic(metadata))
+    }
+
+    /// Returns the id as Kafka prints it.
+    pub async fn topic_id(&mut self, name: &str) -> Result<String, ClientError> {
+        let named = MetadataRequestTopic::default().with_name(Some(text(name).into()));
+        let request = MetadataRequest::default().with_topics(Some(vec![named])).with_allow_auto_topic_creation(false);
+        let found = self.call(&Recipient::AnyBroker, 10..=12, &request).await?.topics.pop();
+        let found = found.ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
+        ClientError::check_code("Metadata", found.error_code, None)?;
+        Ok(topic_id_text(TopicId(found.topic_id.into_bytes())))
     }
 
     /// Works like [`Self::topic`], but lets the broker create a missing topic, as producers do.

@@ -5,9 +5,10 @@ use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{NamesRef, ResolvedSchema};
 use apache_avro::types::Value;
 use apache_avro::{BigDecimal, Schema, util};
+use serde_json::Value as Json;
 
-use super::json::{Writer, Written};
-use super::schema::{Flaw, MAX_DEPTH, Source};
+use super::json::{Writer, Written, utc};
+use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
 use crate::engine::sort_by_key;
 
 /// The memory that one decoded value may take.
@@ -17,6 +18,9 @@ const MAX_DECIMAL_BYTES: usize = 128;
 const MAX_SCALE: u64 = 300;
 /// The library counts a union and its value as two levels. Without optimization each takes 35 KiB of a stack of 2 MiB.
 const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
+/// The parser recurses from one reference into the next, so the levels of all their texts count together.
+const MAX_SCHEMA_LEVELS: usize = 512;
+const PARSER_STACK_BYTES: usize = 32 << 20;
 const NS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// A schema, and those that it refers to.
@@ -26,11 +30,22 @@ pub(super) struct Schemas {
 }
 
 impl Schemas {
-    pub(super) fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
+    pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
-        let parsed = Schema::parse_str_with_list(text, references.iter().map(|source| &source.text));
-        let (main, references) = parsed.map_err(|error| error.to_string())?;
+        let mut levels = 0;
+        let mut reduced = |text: &str| {
+            let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
+            levels += reduce(&mut json, parts)?;
+            if levels > MAX_SCHEMA_LEVELS { Err("it is nested too deeply".to_owned()) } else { Ok(json.to_string()) }
+        };
+        let text = reduced(text)?;
+        let references: Vec<String> =
+            references.iter().map(|source| reduced(&source.text)).collect::<Result<_, _>>()?;
+        let parse = move || Schema::parse_str_with_list(&text, &references).map_err(|error| error.to_string());
+        let parser = std::thread::Builder::new().stack_size(PARSER_STACK_BYTES).spawn(parse);
+        let (main, references) =
+            parser.map_err(|error| error.to_string())?.join().map_err(|_| "its parser has failed")??;
         let schemas = Self { main, references };
         schemas.resolved().map_err(|error| error.to_string())?;
         Ok(schemas)
@@ -52,6 +67,28 @@ impl Schemas {
         }
         write(&value, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
     }
+}
+
+/// Removes what does not change the encoding but can fail or take exponential time: defaults, and the check of a UUID's
+/// text. Returns the depth.
+fn reduce(json: &mut Json, parts: &mut Parts) -> Result<usize, String> {
+    let inner: Vec<&mut Json> = match json {
+        Json::Object(fields) => {
+            fields.remove("default");
+            if fields.get("type").is_some_and(|kind| kind == "string") {
+                fields.remove("logicalType");
+            }
+            parts.add(["namespace", "name"].iter().filter_map(|key| fields.get(*key)?.as_str()).map(str::len).sum())?;
+            fields.values_mut().collect()
+        }
+        Json::Array(items) => {
+            // Each name in a union or a list of aliases gets the namespace too.
+            items.iter().filter(|item| item.is_string()).try_for_each(|_| parts.add(0))?;
+            items.iter_mut().collect()
+        }
+        Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => return Ok(0),
+    };
+    inner.into_iter().try_fold(1, |depth, json| Ok(depth.max(1 + reduce(json, parts)?)))
 }
 
 fn flaw(error: apache_avro::Error) -> Flaw {
@@ -115,9 +152,9 @@ fn write_plain(value: &Value, out: &mut Writer) -> Written {
         Value::String(text) | Value::Enum(_, text) => out.plain(text),
         Value::Uuid(id) => out.plain(&id.to_string()),
         Value::BigDecimal(number) => write_decimal(number, out),
-        Value::Date(days) => match jiff::Timestamp::from_nanosecond(i128::from(*days) * NS_PER_DAY) {
-            Ok(time) => out.plain(&jiff::tz::TimeZone::UTC.to_datetime(time).date().to_string()),
-            Err(_) => out.plain(days),
+        Value::Date(days) => match utc(i128::from(*days) * NS_PER_DAY) {
+            Some(time) => out.plain(&time.date().to_string()),
+            None => out.plain(days),
         },
         Value::TimestampMillis(ms) => out.time(i128::from(*ms) * 1_000_000, *ms),
         Value::TimestampMicros(us) => out.time(i128::from(*us) * 1_000, *us),

@@ -32,9 +32,9 @@ impl Writer {
 
     /// Writes a time in UTC, or the number itself if it is out of range.
     pub(super) fn time(&mut self, unix_ns: i128, number: i64) -> Written {
-        match jiff::Timestamp::from_nanosecond(unix_ns) {
-            Ok(time) => self.plain(&time.to_string()),
-            Err(_) => self.plain(&number),
+        match utc(unix_ns) {
+            Some(time) => self.plain(&format!("{time}Z")),
+            None => self.plain(&number),
         }
     }
 
@@ -77,6 +77,12 @@ impl Writer {
     pub(super) fn finish(self) -> Result<String, Flaw> {
         String::from_utf8(self.text).map_err(|_| Flaw::Mismatch)
     }
+}
+
+/// Unlike a `Timestamp`, this reaches 9999-12-31, which often stands for "never".
+pub(super) fn utc(unix_ns: i128) -> Option<jiff::civil::DateTime> {
+    let (seconds, nanos) = (i64::try_from(unix_ns / 1_000_000_000).ok()?, i32::try_from(unix_ns % 1_000_000_000).ok()?);
+    jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0).checked_add(jiff::SignedDuration::new(seconds, nanos)).ok()
 }
 
 /// Copies JSON without its blanks. Escapes such as `\u00fc` become characters, so that a search finds them.

@@ -29,8 +29,13 @@ struct JsonRecord {
     _key_schema: IgnoredAny,
     #[serde(default, rename = "value_schema", skip_serializing)]
     _value_schema: IgnoredAny,
-    #[serde(default, rename = "transaction", skip_serializing)]
-    _transaction: IgnoredAny,
+    #[serde(default, skip_serializing)]
+    transaction: Option<Fate>,
+}
+
+#[derive(Deserialize)]
+struct Fate {
+    state: Option<String>,
 }
 
 /// The transaction that wrote a record, as far as its partition shows it.
@@ -93,7 +98,7 @@ pub fn write(
         headers: record.headers().map(header).collect(),
         _key_schema: IgnoredAny,
         _value_schema: IgnoredAny,
-        _transaction: IgnoredAny,
+        transaction: None,
     };
     serde_json::to_writer(&mut *out, &record)?;
     // The object is opened again, because a decoded value is JSON already.
@@ -113,14 +118,21 @@ fn schema(Framed { schema_id, meaning }: &Framed) -> String {
     match meaning {
         Meaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
         Meaning::Decoded { format, json } => format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json}}}"#),
-        Meaning::Undecoded(why) => format!(r#"{{"id":{schema_id},"error":{}}}"#, serde_json::Value::from(why.as_str())),
+        Meaning::Undecoded(why) | Meaning::Unanswered(why) => {
+            format!(r#"{{"id":{schema_id},"error":{}}}"#, serde_json::Value::from(why.as_str()))
+        }
     }
 }
 
-pub fn read(line: &[u8]) -> Result<Record, String> {
+/// Returns `None` for an aborted record, which would be a committed one if it were written again.
+pub fn read(line: &[u8]) -> Result<Option<Record>, String> {
     // The caller names the line of the input, and the parser knows only this one.
     let explain = |error: serde_json::Error| error.to_string().replace(" at line 1 column ", " at column ");
-    let JsonRecord { timestamp_unix_ms, key, value, headers, .. } = serde_json::from_slice(line).map_err(explain)?;
+    let JsonRecord { timestamp_unix_ms, key, value, headers, transaction, .. } =
+        serde_json::from_slice(line).map_err(explain)?;
+    if transaction.and_then(|fate| fate.state).is_some_and(|state| state == "aborted") {
+        return Ok(None);
+    }
     // Kafka writes -1 for a record without a timestamp. A batch stores differences, which must not overflow.
     if timestamp_unix_ms.is_some_and(|timestamp| !(-1..i64::MAX).contains(&timestamp)) {
         return Err("timestamp_unix_ms is out of range".to_owned());
@@ -128,5 +140,5 @@ pub fn read(line: &[u8]) -> Result<Record, String> {
     let bytes = |payload: Option<Payload>| payload.map(Payload::into_bytes).transpose();
     let header = |Header { name, value }| Ok((name.into_bytes()?, bytes(value)?));
     let headers = headers.into_iter().map(header).collect::<Result<_, String>>()?;
-    Ok(Record { key: bytes(key)?, value: bytes(value)?, headers, timestamp_ms: timestamp_unix_ms })
+    Ok(Some(Record { key: bytes(key)?, value: bytes(value)?, headers, timestamp_ms: timestamp_unix_ms }))
 }

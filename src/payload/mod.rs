@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use registry::Registry;
-use schema::Schema;
+use registry::{Failure, Found};
 pub use search::Search;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -42,13 +42,15 @@ pub enum Meaning {
     Decoded { format: &'static str, json: String },
     /// Holds the end of a sentence that begins with "not decoded:".
     Undecoded(String),
+    /// The same, but the registry may give the schema later.
+    Unanswered(String),
 }
 
 impl Framed {
     pub fn json(&self) -> Option<&str> {
         match &self.meaning {
             Meaning::Decoded { json, .. } => Some(json),
-            Meaning::Unknown | Meaning::Undecoded(_) => None,
+            Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_) => None,
         }
     }
 }
@@ -58,6 +60,17 @@ pub struct Shown<'a> {
     pub record: &'a StoredRecord<'a>,
     pub key: Option<Framed>,
     pub value: Option<Framed>,
+}
+
+impl Shown<'_> {
+    fn meanings(&self) -> impl Iterator<Item = &Meaning> {
+        [&self.key, &self.value].into_iter().flatten().map(|framed| &framed.meaning)
+    }
+
+    /// Whether a registry is set, and a search has seen only the stored bytes of the key or the value.
+    pub fn is_undecoded(&self) -> bool {
+        self.meanings().any(|meaning| matches!(meaning, Meaning::Undecoded(_) | Meaning::Unanswered(_)))
+    }
 }
 
 /// Splits off the schema id. Registries count from 1, so a small number in eight bytes is not taken for one.
@@ -72,7 +85,7 @@ pub struct Decoder {
     /// How much longer it may wait for the registry, in all.
     patience: Duration,
     waited: Duration,
-    schemas: SortedMap<i32, Result<Arc<Schema>, String>>,
+    schemas: SortedMap<i32, Found>,
 }
 
 impl Decoder {
@@ -109,7 +122,8 @@ impl Decoder {
         let meaning = match schema.as_ref().map(|schema| (schema.format(), schema.decode(body))) {
             Ok((format, Ok(json))) => Meaning::Decoded { format, json },
             Ok((_, Err(flaw))) => Meaning::Undecoded(flaw.to_string()),
-            Err(why) => Meaning::Undecoded(why.clone()),
+            Err(Failure::OfSchema(why)) => Meaning::Undecoded(why.clone()),
+            Err(Failure::Away(why) | Failure::Unanswered(why)) => Meaning::Unanswered(why.clone()),
         };
         Some(Framed { schema_id, meaning })
     }

@@ -4,17 +4,20 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Buf;
 use prost::Message;
-use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, MessageOptions};
 use prost_reflect::{
     DescriptorPool, DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value,
 };
 
 use super::json::{Writer, Written};
-use super::schema::{Flaw, MAX_DEPTH, Source};
+use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
 use crate::engine::sort_by;
 
 /// A field takes two reads, and a few hundred bytes of memory at most.
 const MAX_READS: usize = 40_000;
+/// A read of a number relies on this many bytes staying there.
+const READ_BYTES: usize = 16;
 const MAIN_FILE: &str = "(the schema)";
 
 /// Confluent's serializers know these files, so they are not registered as references. Each row has the file, its package,
@@ -35,32 +38,38 @@ const UNREGISTERED: [(&str, &str, &str); 5] = [
     ),
 ];
 
-pub(super) fn parse(text: &str, references: &[Source]) -> Result<FileDescriptor, String> {
-    // It begins with Google's well-known types.
-    let mut pool = DescriptorPool::global();
+pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<FileDescriptor, String> {
+    let mut pool = DescriptorPool::new();
     let sources = references.iter().map(|source| (source.name.as_str(), source.text.as_str()));
-    sources.chain([(MAIN_FILE, text)]).try_for_each(|(name, text)| add(&mut pool, name, text))?;
+    sources.chain([(MAIN_FILE, text)]).try_for_each(|(name, text)| add(&mut pool, name, text, parts))?;
     pool.get_file_by_name(MAIN_FILE).ok_or_else(|| "it is empty".to_owned())
 }
 
 /// Options and services do not change the encoding, so they and the imports that only they need are left out.
-fn add(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
+fn add(pool: &mut DescriptorPool, name: &str, text: &str, parts: &mut Parts) -> Result<(), String> {
     if pool.get_file_by_name(name).is_some() {
         return Ok(());
     }
-    let mut file =
-        FileDescriptorProto { name: Some(name.to_owned()), options: None, source_code_info: None, ..read(name, text)? };
+    let well_known = DescriptorPool::global();
+    let file = well_known
+        .get_file_by_name(name)
+        .map_or_else(|| read(name, text), |it| Ok(it.file_descriptor_proto().clone()))?;
+    let mut file = FileDescriptorProto { name: Some(name.to_owned()), options: None, source_code_info: None, ..file };
+    let is_wanted =
+        |name: &&String| *name != "google/protobuf/descriptor.proto" && well_known.get_file_by_name(name).is_some();
+    file.dependency.iter().filter(is_wanted).try_for_each(|name| add(pool, name, "", parts))?;
     for (name, package, message) in UNREGISTERED.iter().filter(|(name, ..)| file.dependency.iter().any(|it| it == name))
     {
-        add(pool, name, &format!("syntax = \"proto3\"; package {package}; message {message}"))?;
+        add(pool, name, &format!("syntax = \"proto3\"; package {package}; message {message}"), parts)?;
     }
     file.dependency.retain(|name| pool.get_file_by_name(name).is_some());
     file.public_dependency = (0..).take(file.dependency.len()).collect();
     file.weak_dependency.clear();
     file.service.clear();
     file.extension.clear();
-    file.message_type.iter_mut().for_each(strip_options);
-    file.enum_type.iter_mut().for_each(strip_enum);
+    let scope_bytes = file.package().len();
+    file.message_type.iter_mut().try_for_each(|message| strip_options(message, scope_bytes, parts))?;
+    file.enum_type.iter_mut().try_for_each(|choices| strip_enum(choices, scope_bytes, parts))?;
     pool.add_file_descriptor_proto(file).map_err(|error| error.to_string())
 }
 
@@ -103,22 +112,46 @@ fn nesting(mut rest: &str) -> usize {
     deepest
 }
 
-fn strip_options(message: &mut DescriptorProto) {
-    message.options.iter_mut().for_each(|options| options.uninterpreted_option.clear());
-    message.field.iter_mut().for_each(|field| field.options = None);
-    message.oneof_decl.iter_mut().for_each(|oneof| oneof.options = None);
+/// `scope_bytes` is the length of the full name of what contains the message.
+fn strip_options(message: &mut DescriptorProto, scope_bytes: usize, parts: &mut Parts) -> Result<(), String> {
+    let scope_bytes = scope_bytes + 1 + message.name().len();
+    parts.add(scope_bytes)?;
+    message.options =
+        is_map_entry(message).then(|| MessageOptions { map_entry: Some(true), ..MessageOptions::default() });
+    for field in &mut message.field {
+        field.options = None;
+        parts.add(scope_bytes + field.name().len())?;
+    }
+    for oneof in &mut message.oneof_decl {
+        oneof.options = None;
+        parts.add(scope_bytes)?;
+    }
     message.extension.clear();
     message.extension_range.clear();
-    message.enum_type.iter_mut().for_each(strip_enum);
-    message.nested_type.iter_mut().for_each(strip_options);
+    message.enum_type.iter_mut().try_for_each(|choices| strip_enum(choices, scope_bytes, parts))?;
+    message.nested_type.iter_mut().try_for_each(|nested| strip_options(nested, scope_bytes, parts))
+}
+
+/// The library panics at an entry without a proper key and value, so that one counts as a plain message.
+fn is_map_entry(message: &DescriptorProto) -> bool {
+    let is_declared = message.options.as_ref().is_some_and(|options| {
+        let mut texts = options.uninterpreted_option.iter().filter(|option| option.identifier_value() == "true");
+        options.map_entry() || texts.any(|option| option.name.iter().any(|name| name.name_part == "map_entry"))
+    });
+    let [key, value] = &*message.field else { return false };
+    let no_keys = [Type::Double, Type::Float, Type::Bytes, Type::Message, Type::Group, Type::Enum];
+    let is_key = key.type_name.is_none() && !no_keys.contains(&key.r#type());
+    let is_single = [key, value].iter().all(|field| field.label() != Label::Repeated);
+    is_declared && is_key && is_single && (key.number(), value.number()) == (1, 2)
 }
 
 /// Without its options an enum may have no aliases, so a number keeps its first name.
-fn strip_enum(choices: &mut prost_reflect::prost_types::EnumDescriptorProto) {
+fn strip_enum(choices: &mut EnumDescriptorProto, scope_bytes: usize, parts: &mut Parts) -> Result<(), String> {
     let mut numbers = crate::engine::SortedSet::new();
     choices.options = None;
     choices.value.retain(|value| numbers.insert(value.number()));
     choices.value.iter_mut().for_each(|value| value.options = None);
+    (0..=choices.value.len()).try_for_each(|_| parts.add(scope_bytes))
 }
 
 pub(super) fn decode(file: &FileDescriptor, mut body: &[u8], out: &mut Writer) -> Written {
@@ -160,7 +193,8 @@ impl Buf for Rationed<'_> {
 
     fn advance(&mut self, count: usize) {
         self.reads_left = self.reads_left.saturating_sub(1);
-        self.rest = self.rest.get(count..).filter(|_| self.reads_left > 0).unwrap_or_default();
+        let rest = self.rest.get(count..).unwrap_or_default();
+        self.rest = rest.get(..READ_BYTES).filter(|_| self.reads_left == 0).unwrap_or(rest);
     }
 }
 

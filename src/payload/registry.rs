@@ -1,6 +1,7 @@
 //! Reads schemas from a registry with Confluent's API, and keeps them in a bounded cache.
 //!
-//! A lookup runs in a task of its own, so a reader waits only as long as it likes. While the registry is away, nobody waits.
+//! A lookup runs in a task of its own, so a reader waits only as long as it likes. After a lookup has found the registry
+//! away, nobody waits for a while.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, timeout};
 
-use super::schema::{Schema, Source};
+use super::schema::{Parts, Schema, Source};
 use crate::auth::web;
 use crate::config::SchemaRegistry;
 use crate::engine::{SortedMap, SortedSet};
@@ -28,7 +29,7 @@ const MAX_CACHED: usize = 256;
 const KEEP: Duration = Duration::from_secs(300);
 const KEEP_FAILURE: Duration = Duration::from_secs(5);
 
-type Found = Result<Arc<Schema>, String>;
+pub(super) type Found = Result<Arc<Schema>, Failure>;
 
 pub struct Registry {
     shared: Arc<Shared>,
@@ -40,7 +41,7 @@ struct Shared {
     settings: SchemaRegistry,
     url: Url,
     client: Client,
-    /// The limit on the text of all cached schemas.
+    /// The limit on the size of all cached schemas.
     max_bytes: usize,
     cache: watch::Sender<Cache>,
 }
@@ -59,9 +60,13 @@ struct Known {
     until: Instant,
 }
 
-enum Failure {
+/// Each text ends a sentence about a value.
+#[derive(Debug, Clone)]
+pub(super) enum Failure {
     /// It concerns every schema.
     Away(String),
+    /// The registry may give this schema later.
+    Unanswered(String),
     OfSchema(String),
 }
 
@@ -91,7 +96,6 @@ impl Registry {
         Ok(Self { shared: Arc::new(shared), lookups: Mutex::default() })
     }
 
-    /// The error ends a sentence about a value.
     pub(super) async fn schema(&self, id: i32, patience: Duration) -> Found {
         let mut changes = self.shared.cache.subscribe();
         let wait = async {
@@ -103,7 +107,7 @@ impl Registry {
             }
         };
         let found = timeout(patience, wait).await.unwrap_or_default();
-        found.unwrap_or_else(|| Err("the schema registry has not answered yet".to_owned()))
+        found.unwrap_or_else(|| Err(Failure::Unanswered("the schema registry has not answered yet".to_owned())))
     }
 
     /// Starts a lookup if one is due. A schema that has expired serves until it is replaced.
@@ -114,7 +118,8 @@ impl Registry {
             let is_resting = cache.outage.as_ref().is_some_and(|(_, at)| now < *at + KEEP_FAILURE);
             let is_due = known.is_none_or(|known| known.until <= now) && !is_resting;
             answer = known.filter(|known| known.found.is_ok() || !is_due).map(|known| known.found.clone());
-            answer = answer.take().or_else(|| cache.outage.as_ref().map(|(why, _)| Err(why.clone())));
+            let outage = cache.outage.as_ref().filter(|_| is_resting);
+            answer = answer.take().or_else(|| outage.map(|(why, _)| Err(Failure::Away(why.clone()))));
             if is_due && cache.pending.len() < LOOKUPS_AT_ONCE && cache.pending.insert(id) {
                 let mut lookups = self.lookups.lock();
                 while lookups.try_join_next().is_some() {}
@@ -135,7 +140,9 @@ impl Shared {
             cache.pending.remove(&id);
             let known = match loaded {
                 Ok((schema, bytes)) => Known { found: Ok(Arc::new(schema)), bytes, until: now + KEEP },
-                Err(Failure::OfSchema(why)) => Known { found: Err(why), bytes: 0, until: now + KEEP_FAILURE },
+                Err(why @ (Failure::OfSchema(_) | Failure::Unanswered(_))) => {
+                    Known { found: Err(why), bytes: 0, until: now + KEEP_FAILURE }
+                }
                 Err(Failure::Away(why)) => {
                     if cache.outage.replace((why.clone(), now)).is_none() {
                         tracing::warn!("values are not decoded: {why}");
@@ -149,7 +156,7 @@ impl Shared {
         });
     }
 
-    /// Returns the schema, and the length of its texts.
+    /// Returns the schema, and about its size.
     async fn load(&self, id: i32) -> Result<(Schema, usize), Failure> {
         let mut room = MAX_SCHEMA_BYTES.min(self.max_bytes);
         let main = self.get(&["schemas", "ids", &id.to_string()], "this schema", &mut room).await?;
@@ -157,9 +164,12 @@ impl Shared {
         let wanted = main.references.filter(|_| kind != "JSON").unwrap_or_default();
         let references = self.references(wanted, &mut room).await?;
         let bytes = main.schema.len() + references.iter().map(|source| source.text.len()).sum::<usize>();
-        let parsed = spawn_blocking(move || Schema::parse(&kind, &main.schema, &references)).await;
-        let schema = parsed.unwrap_or_else(|_| Err("the broker is stopping".to_owned()));
-        Ok((schema.map_err(Failure::OfSchema)?, bytes))
+        let parse = move || {
+            let mut parts = Parts::default();
+            Schema::parse(&kind, &main.schema, &references, &mut parts).map(|schema| (schema, bytes.max(parts.bytes())))
+        };
+        let parsed = spawn_blocking(parse).await;
+        parsed.unwrap_or_else(|_| Err("the broker is stopping".to_owned())).map_err(Failure::OfSchema)
     }
 
     /// Returns each schema once, after those that it refers to.
@@ -199,7 +209,7 @@ impl Shared {
                 return Err(Failure::OfSchema(format!("the schema registry does not have {what}")));
             }
             StatusCode::UNAUTHORIZED => return Err(Failure::Away("the schema registry refuses the login".to_owned())),
-            status => return Err(Failure::OfSchema(format!("the schema registry answers {status} for {what}"))),
+            status => return Err(Failure::Unanswered(format!("the schema registry answers {status} for {what}"))),
         }
         let too_long = || Failure::OfSchema("its schema is too long".to_owned());
         let body = web::body(response, *room).await.map_err(away)?.ok_or_else(too_long)?;

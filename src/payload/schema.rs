@@ -4,8 +4,31 @@ use super::{avro, json, protobuf};
 
 pub(super) const MAX_VALUE_BYTES: usize = 1 << 20;
 pub(super) const MAX_JSON_BYTES: usize = 2 << 20;
-/// This also applies to the text of a schema, because its parser is recursive.
 pub(super) const MAX_DEPTH: usize = 64;
+/// A parsed schema has a full name for each of its types and fields, so these bound its size, and its text does not.
+const MAX_PARTS: usize = 8_192;
+const MAX_NAME_BYTES: usize = 512;
+const PART_BYTES: usize = 256;
+
+/// Counts the types and fields of a schema and its references, before a library builds them.
+#[derive(Default)]
+pub(super) struct Parts(usize);
+
+impl Parts {
+    pub(super) fn add(&mut self, name_bytes: usize) -> Result<(), String> {
+        self.0 += 1;
+        match (self.0 > MAX_PARTS, name_bytes > MAX_NAME_BYTES) {
+            (true, _) => Err(format!("it has more than {MAX_PARTS} types and fields")),
+            (false, true) => Err(format!("it has a name of more than {MAX_NAME_BYTES} bytes")),
+            (false, false) => Ok(()),
+        }
+    }
+
+    /// About how much memory they take.
+    pub(super) fn bytes(&self) -> usize {
+        self.0 * PART_BYTES
+    }
+}
 
 /// Why a value is not decoded although its schema is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -33,10 +56,10 @@ pub(super) enum Schema {
 
 impl Schema {
     /// `kind` is the registry's name for the format. Each of the `references` comes after those that it needs.
-    pub(super) fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Self, String> {
+    pub(super) fn parse(kind: &str, text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         let parsed = match kind {
-            "AVRO" => avro::Schemas::parse(text, references).map(|schemas| Self::Avro(Box::new(schemas))),
-            "PROTOBUF" => protobuf::parse(text, references).map(Self::Protobuf),
+            "AVRO" => avro::Schemas::parse(text, references, parts).map(|schemas| Self::Avro(Box::new(schemas))),
+            "PROTOBUF" => protobuf::parse(text, references, parts).map(Self::Protobuf),
             "JSON" => Ok(Self::Json),
             _ => Err(format!("its type is {kind:?}")),
         };

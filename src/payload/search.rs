@@ -2,7 +2,7 @@
 
 use memchr::memmem::Finder;
 
-use super::{Framed, Shown};
+use super::{Framed, Meaning, Shown};
 
 /// Bytes that are lowercased and searched at a time.
 const PIECE_BYTES: usize = 16 << 10;
@@ -23,6 +23,18 @@ impl Search {
         let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
         let mut fields = [record.key, record.value].into_iter().chain(decoded).chain(headers).flatten();
         self.bytes() == 0 || fields.any(|bytes| self.find(bytes).is_some())
+    }
+
+    /// Like [`matches`](Self::matches), but fails if the result may be another once the registry answers.
+    pub fn decide(&mut self, shown: &Shown<'_>) -> Result<bool, String> {
+        let unanswered =
+            shown.meanings().find_map(|it| if let Meaning::Unanswered(why) = it { Some(why) } else { None });
+        match (self.matches(shown), unanswered) {
+            (false, Some(why)) => {
+                Err(format!("the record at offset {} cannot be searched: {why}", shown.record.offset))
+            }
+            (matches, _) => Ok(matches),
+        }
     }
 
     /// The length of the text that is looked for.

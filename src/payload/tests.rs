@@ -1,10 +1,14 @@
 use serde_json::{Value, json};
 
-use super::schema::{Flaw, MAX_VALUE_BYTES, Schema, Source};
+use super::schema::{Flaw, MAX_VALUE_BYTES, Parts, Schema, Source};
 use super::{csv, unframe};
 
+fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Schema, String> {
+    Schema::parse(kind, text, references, &mut Parts::default())
+}
+
 fn schema(kind: &str, text: &str) -> Schema {
-    Schema::parse(kind, text, &[]).unwrap()
+    parse(kind, text, &[]).unwrap()
 }
 
 const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
@@ -28,7 +32,7 @@ fn nested_tree(depth: usize) -> Vec<u8> {
 #[test]
 fn values_are_decoded_or_get_a_plain_reason() {
     let order = b"\x54\x02\x04ok\x04\x04\xd2\x02";
-    let cases: [(&str, &str, Vec<u8>, Result<&str, Flaw>); 17] = [
+    let cases = [
         ("AVRO", ORDER, order.to_vec(), Ok(r#"{"id":42,"note":"ok","amount":"12.34","day":"1970-01-02"}"#)),
         ("AVRO", ORDER, order[..4].to_vec(), Err(Flaw::Mismatch)),
         ("AVRO", ORDER, [&order[..], b"x"].concat(), Err(Flaw::Mismatch)),
@@ -62,10 +66,10 @@ fn values_are_decoded_or_get_a_plain_reason() {
 fn a_schema_finds_the_types_of_its_references() {
     let source = |name: &str, text: &str| [Source { name: name.to_owned(), text: text.to_owned() }];
     let outer = r#"{"type": "record", "name": "Outer", "fields": [{"name": "link", "type": "Link"}]}"#;
-    let avro = Schema::parse("AVRO", outer, &source("Link", CHAIN)).unwrap();
+    let avro = parse("AVRO", outer, &source("Link", CHAIN)).unwrap();
     assert_eq!(avro.decode(&[0]).unwrap(), r#"{"link":{"next":null}}"#);
     let outer = r#"syntax = "proto3"; import "tree.proto"; message Outer { Tree.Leaf leaf = 1; }"#;
-    let protobuf = Schema::parse("PROTOBUF", outer, &source("tree.proto", TREE)).unwrap();
+    let protobuf = parse("PROTOBUF", outer, &source("tree.proto", TREE)).unwrap();
     assert_eq!(
         serde_json::from_str::<Value>(&protobuf.decode(b"\0\x0a\x03\x0a\x01x").unwrap()).unwrap(),
         json!({"leaf": {"name": "x"}})
@@ -81,9 +85,11 @@ fn a_schema_that_cannot_be_used_is_refused_with_a_reason() {
         ("AVRO", &deep_avro),
         ("PROTOBUF", "message A { Missing b = 1; }"),
         ("PROTOBUF", &deep_protobuf),
+        ("PROTOBUF", &format!("package {}; message A {{}}", "a".repeat(600))),
+        ("AVRO", &format!(r#"{{"type": "enum", "name": "A", "namespace": "{}", "symbols": []}}"#, "a".repeat(600))),
         ("XML", "<a/>"),
     ] {
-        let why = Schema::parse(kind, text, &[]).err().unwrap_or_else(|| panic!("{kind} {text:.60} is accepted"));
+        let why = parse(kind, text, &[]).err().unwrap_or_else(|| panic!("{kind} {text:.60} is accepted"));
         assert!(why.starts_with("its schema cannot be read: ") && why.len() < 400, "{why}");
     }
 }
@@ -108,5 +114,55 @@ fn no_cell_of_csv_can_become_a_formula() {
         ("＝1", r#""'＝1""#),
     ] {
         assert_eq!(csv::quoted(text), cell);
+    }
+}
+
+#[test]
+fn the_limit_on_fields_may_fall_within_a_number() {
+    let schema = schema("PROTOBUF", r#"syntax = "proto3"; message M { repeated int32 a = 1; string s = 16; }"#);
+    for count in 39_990..40_005 {
+        let mut body = b"\0\x0a".to_vec();
+        prost::encoding::encode_varint(count as u64, &mut body);
+        let decoded = schema.decode(&[body, vec![1; count], b"\x82\x01\x02\xc3\xa9".to_vec()].concat());
+        assert!(decoded.is_ok() || decoded == Err(Flaw::TooLarge), "{count}: {decoded:?}");
+    }
+}
+
+#[test]
+fn what_a_library_would_choke_on_is_decoded_as_it_was_written() {
+    let level = |at| {
+        format!(
+            r#"{{"type": "record", "name": "L{at}", "fields": [{{"name": "a", "type": ["null", INNER], "default": {{}}}}]}}"#
+        )
+    };
+    let defaults = (0..12).fold(r#""int""#.to_owned(), |inner, at| level(at).replace("INNER", &inner));
+    let entry = |fields| {
+        format!(
+            r#"syntax = "proto3"; message M {{ repeated E e = 1; message E {{ option map_entry = true; {fields} }} }}"#
+        )
+    };
+    for (kind, text, body, expected) in [
+        ("AVRO", &*defaults, &b"\0"[..], r#"{"a":null}"#),
+        ("AVRO", r#"{"type": "string", "logicalType": "uuid"}"#, b"\0", r#""""#),
+        ("AVRO", r#"{"type": "int", "logicalType": "date"}"#, b"\xc0\x82\xe6\x02", r#""9999-12-31""#),
+        ("PROTOBUF", &entry(""), b"\0\x0a\0", r#"{"e":[{}]}"#),
+        ("PROTOBUF", &entry("string key = 1; int32 value = 2;"), b"\0\x0a\x05\x0a\x01k\x10\x07", r#"{"e":{"k":7}}"#),
+    ] {
+        assert_eq!(schema(kind, text).decode(body).as_deref(), Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn the_levels_of_references_count_together() {
+    let link = |at: usize| {
+        let arrays = r#"{"type": "array", "items": "#.repeat(110) + &format!(r#""R{}""#, at + 1) + &"}".repeat(110);
+        let text = format!(r#"{{"type": "record", "name": "R{at}", "fields": [{{"name": "a", "type": {arrays}}}]}}"#);
+        Source { name: format!("R{at}"), text }
+    };
+    for (count, is_read) in [(4, true), (30, false)] {
+        let last =
+            Source { name: String::new(), text: format!(r#"{{"type": "fixed", "name": "R{count}", "size": 1}}"#) };
+        let references: Vec<_> = [last].into_iter().chain((0..count).rev().map(link)).collect();
+        assert_eq!(parse("AVRO", r#""R0""#, &references).is_ok(), is_read, "{count}");
     }
 }

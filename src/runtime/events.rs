@@ -316,7 +316,7 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
 }
 
 /// This line is the only trace of the records, so it has no rate limit of its own.
-fn log_dropped(Origin { group, topic, partition }: &Origin, Buried { runs, dropped }: &Buried) {
+fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, dropped }: &Buried) {
     let Some(why) = dropped else { return };
     let (group, topic) = (group.as_str(), topic.as_str());
     for cause in [Cause::Rejected, Cause::Exhausted] {

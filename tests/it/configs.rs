@@ -394,11 +394,14 @@ fn offsets_are_kept_for_the_configured_time() {
         let mut client = broker.connect();
         assert_eq!(client.create_topic("t", 1), 0);
         assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 5), 0);
+        assert_eq!(client.create_topic_with("dlq.t", 1, &[("errors.deadletterqueue.group.enable", "true")]), 0);
+        assert_eq!(client.offset_commit("g.redrive", &Member::default(), "dlq.t", 0, 5), 0);
         client.owner("id");
         clock.advance(8 * DAY_MS);
         let ask = DescribeTransactionsRequest::default().with_transactional_ids(vec![text("id").into()]);
         until("the id is forgotten", || client.call(0, &ask).transaction_states[0].error_code == 105);
         assert_eq!(client.offset_fetch("g", "t", 0, false), (0, kept), "{minutes}");
+        assert_eq!(client.offset_fetch("g.redrive", "dlq.t", 0, false), (0, 5), "a redrive's position stays");
     }
 }
 

@@ -23,7 +23,7 @@ fn command(broker: &TestBroker, line: &str) -> Command {
     command
 }
 
-fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
+pub(crate) fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
     let mut child = command(broker, line).spawn().unwrap();
     // A command that fails does not read all of its input.
     if let Err(error) = child.stdin.as_mut().unwrap().write_all(input.as_bytes()) {

@@ -173,9 +173,10 @@ function Line({ row, at_ms }) {
 }
 
 /** @param {{ scan: T.Scan, topic: T.Topic }} props */
-const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, unreadable }, topic }) => html`
+const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, undecoded, unreadable }, topic }) => html`
   ${left > 0 && html`<${Notice}><p>Only the first ${count(topic.partitions - left)} of ${count(topic.partitions)} partitions are read together. Choose one of the others to see it.</p></${Notice}>`}
   ${large > 0 && html`<${Notice}><p>${counted(large, 'record is', 'records are')} left out: such a batch needs more memory than the console may use. Consumers are not affected.</p></${Notice}>`}
+  ${undecoded > 0 && html`<${Notice}><p>${counted(undecoded, 'record')} could not be decoded, so the search has seen only the stored bytes and may have missed a match.</p></${Notice}>`}
   ${unreadable.length > 0 && html`<${Notice} kind="bad"><p>${unreadable.length === 1 ? 'Partition' : 'Partitions'} ${unreadable.join(', ')} could not be read: records are missing here.</p></${Notice}>`}`;
 
 /** 171 records, 9 aborted, 20 transaction markers @param {T.Scan} scan */

@@ -55,7 +55,8 @@ export function Queue({ group, queue }) {
 }
 
 /** @param {{ of: T.Redriven }} props */
-const Remarks = ({ of }) => html`${of.from_copies > 0 && html`<p>${counted(of.from_copies, 'record is', 'records are')} deleted, so the copy in the letter is sent, which has no headers.</p>`}
+const Remarks = ({ of }) => html`${Object.entries(of.targets).map(([topic, records]) => html`<p key=${topic}>To <${Raw} text=${topic} />: ${count(records)}</p>`)}
+  ${of.from_copies > 0 && html`<p>${counted(of.from_copies, 'record is', 'records are')} deleted, so the copy in the letter is sent, which has no headers.</p>`}
   ${of.lost > 0 && html`<p class="bad-text">${counted(of.lost, 'record is', 'records are')} deleted and not copied, and cannot be sent back.</p>`}
   ${of.aborted > 0 && html`<p>${counted(of.aborted, 'record was', 'records were')} aborted by the producer, and will not be sent.</p>`}
   ${of.has_more && html`<p>There are more letters than one turn takes. Send back again for the rest.</p>`}`;
@@ -74,7 +75,7 @@ function Redrive({ id, onClose }) {
   return html`<${Dialog} title="Send dead letters back" onClose=${onClose}><form onSubmit=${send}>
     ${sent ? html`<p role="status"><strong>${counted(sent.records, 'record')} sent back</strong> in one transaction.</p><${Remarks} of=${sent} />` : html`
       ${!plan && !problem && html`<${Waiting} />`}
-      ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again. The letters stay, and are not sent twice.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
+      ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again, and in a compacted topic they replace newer values. The letters stay, and are not sent twice.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
       <${Refused} problem=${problem} />
       <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (plan.records + plan.lost + plan.aborted === 0 && !plan.has_more)}>Send back</button></footer>`}</form></${Dialog}>`;
 }

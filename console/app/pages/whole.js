@@ -38,7 +38,7 @@ export function Whole({ topic, record = '' }) {
       ${txn && html`<p class="dim facts-line wrap">of <${Owner} of=${txn} />, epoch ${txn.producer_epoch}, began ${clock(txn.began_unix_ms, now())}, with ${counted(records, 'record')} in ${counted(txn.partitions.length, 'partition')}, among them ${back}</p>`}</header>
     ${problem?.status !== 404 && html`<${Failed} ...${{ problem, since_ms, again }} />`}${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`<${Notice} kind=${kind}><p><strong>${first}</strong> ${rest}</p></${Notice}>
-      ${!txn.is_complete && html`<${Notice}><p><strong>This may not be all.</strong> It began before the broker started, or is larger than the history keeps.</p></${Notice}>`}
+      ${!txn.is_complete && html`<${Notice}><p><strong>This may not be all.</strong> It began before the broker started, is larger than the history keeps, or has parts that are deleted or that you may not read.</p></${Notice}>`}
       ${txn.partitions.map((each, at) => html`<${Partition} key=${place(each)} written=${each} producer=${txn.producer_id} first=${at < OPEN_AT_FIRST} />`)}
       <h2 class="section">${txn.state === 'committed' ? 'Offsets that it committed' : 'Offsets that it carries, which are not committed'}</h2>
       ${txn.offsets.length > 0 ? html`<${Table} stack caption="Offsets in the transaction" columns=${OFFSETS} items=${txn.offsets} keyOf=${(/** @type {T.Whole['offsets'][number]} */ each) => `${each.group_id} ${place(each)}`} />` : html`<p class="dim">None.</p>`}`}`;

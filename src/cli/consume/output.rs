@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::cli::table::escape;
+use crate::cli::table::{escape, warn};
 use crate::client::{ClientError, PartitionName, decompress};
 use crate::config::{ConfigError, SchemaRegistry};
 use crate::payload::json_line::{self, Transaction};
@@ -25,6 +25,8 @@ pub(in crate::cli) enum Stop {
     Client(#[from] ClientError),
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
+    #[error("{0}")]
+    Unsearched(String),
 }
 
 /// What the settings say about a schema registry.
@@ -72,14 +74,26 @@ pub(in crate::cli) struct Printed {
     pub(in crate::cli) records: u64,
 }
 
+/// What is printed for a key or value that has a schema id and is not decoded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Undecoded {
+    /// A terminal gets a label.
+    Label,
+    /// A pipe must lose nothing, so it gets the stored bytes, and standard error the label.
+    Bytes,
+    /// Nothing is decoded or labeled.
+    Raw,
+}
+
 pub(in crate::cli) struct Output {
     form: Form,
     registry: Option<Arc<Registry>>,
     search: Search,
-    /// Whether a value that is not decoded is replaced by a label. A pipe gets the stored bytes unless a registry is set.
-    has_labels: bool,
-    /// What standard error is told once, when the first value with a schema id comes.
+    undecoded: Undecoded,
+    /// How to get a value with a schema id decoded, if no registry is set.
     advice: Option<String>,
+    /// What standard error was told last, so that it is not told for each record.
+    told: String,
     /// What the last heading was for.
     heading: Option<(PartitionName, Grouping)>,
     text: Vec<u8>,
@@ -87,17 +101,15 @@ pub(in crate::cli) struct Output {
 
 impl Output {
     pub(in crate::cli) fn new(form: Form, registered: Registered, search: &str) -> Result<Self, String> {
-        let has_labels = matches!(registered, Registered::At(_)) || io::stdout().is_terminal();
-        let (registry, has_labels, advice) = match registered {
-            Registered::At(settings) => {
-                (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), has_labels, None)
-            }
-            Registered::Absent => (None, has_labels, Some("--schema-registry URL decodes it".to_owned())),
-            Registered::Unknown(error) => (None, has_labels, Some(format!("it is not decoded: {error}"))),
-            Registered::Unwanted => (None, false, None),
+        let usual = if io::stdout().is_terminal() { Undecoded::Label } else { Undecoded::Bytes };
+        let (registry, undecoded, advice) = match registered {
+            Registered::At(settings) => (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), usual, None),
+            Registered::Absent => (None, usual, Some("--schema-registry URL decodes it".to_owned())),
+            Registered::Unknown(error) => (None, usual, Some(format!("it is not decoded: {error}"))),
+            Registered::Unwanted => (None, Undecoded::Raw, None),
         };
-        let advice = advice.filter(|_| !matches!(form, Form::Json));
-        Ok(Self { form, registry, search: Search::new(search), has_labels, advice, heading: None, text: Vec::new() })
+        let (search, told) = (Search::new(search), String::new());
+        Ok(Self { form, registry, search, undecoded, advice, told, heading: None, text: Vec::new() })
     }
 
     /// Prints up to `max_records` on a thread that may block. The runtime must keep running, for the registry's sake.
@@ -122,8 +134,14 @@ impl Output {
                     end = end.min(record.offset);
                     break 'batches;
                 }
-                let shown = (record.offset >= piece.offsets.start).then(|| decoder.show(&record));
-                let Some(shown) = shown.filter(|shown| self.search.matches(shown)) else { continue };
+                let shown = match self.undecoded {
+                    _ if record.offset < piece.offsets.start => continue,
+                    Undecoded::Raw => Shown { record: &record, key: None, value: None },
+                    Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
+                };
+                if !self.search.decide(&shown).map_err(Stop::Unsearched)? {
+                    continue;
+                }
                 self.format(piece, &shown)?;
                 printed.records += 1;
                 if self.text.len() >= WRITE_BYTES {
@@ -158,10 +176,17 @@ impl Output {
         let key = key_separator.as_deref().map(|separator| (shown.record.key, &shown.key, separator));
         for (bytes, framed, after) in key.into_iter().chain([(shown.record.value, &shown.value, "\n")]) {
             let bytes = bytes.unwrap_or_default();
-            if let Some((framed, advice)) = framed.as_ref().and_then(|framed| Some((framed, self.advice.take()?))) {
-                writeln!(io::stderr(), "oncelog: a record seems to have the schema id {}; {advice}", framed.schema_id)?;
+            let why = framed.as_ref().and_then(|framed| match &framed.meaning {
+                Meaning::Decoded { .. } => None,
+                Meaning::Unknown => Some((framed.schema_id, self.advice.take()?)),
+                Meaning::Undecoded(why) | Meaning::Unanswered(why) => (self.undecoded == Undecoded::Bytes)
+                    .then(|| (framed.schema_id, format!("it is not decoded: {why}"))),
+            });
+            if let Some((schema_id, why)) = why.filter(|(_, why)| *why != self.told) {
+                warn(&format!("a record seems to have the schema id {schema_id}; {why}"));
+                self.told = why;
             }
-            match framed.as_ref().filter(|_| self.has_labels) {
+            match framed.as_ref().filter(|framed| framed.json().is_some() || self.undecoded == Undecoded::Label) {
                 Some(framed) => self.text.extend_from_slice(label(framed, bytes.len()).as_bytes()),
                 None => self.text.extend_from_slice(bytes),
             }
@@ -175,7 +200,7 @@ fn label(Framed { schema_id, meaning }: &Framed, bytes: usize) -> String {
     match meaning {
         Meaning::Decoded { json, .. } => json.clone(),
         Meaning::Unknown => format!("(schema {schema_id}, {bytes} bytes)"),
-        Meaning::Undecoded(why) => {
+        Meaning::Undecoded(why) | Meaning::Unanswered(why) => {
             format!("(schema {schema_id}, {bytes} bytes, not decoded: {})", why.replace(char::is_control, " "))
         }
     }

@@ -1,6 +1,7 @@
 //! Fetches records and writes them to standard output. A position advances only behind records that are written.
 
 use std::io;
+use std::ops::Range;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
 use super::{Bounds, Consume, Offsets};
 use crate::cli::streaming::{Interrupt, retrying};
 use crate::client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
+use crate::payload::json_line::Transaction;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 
@@ -59,6 +61,7 @@ impl<'a> Printer<'a> {
         };
         match printed {
             Err(Stop::Client(failure)) => Err(self.args.explain(&failure)),
+            Err(Stop::Unsearched(why)) => Err(why),
             Err(Stop::Output(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(Stop::Output(error).to_string())
             }
@@ -116,21 +119,27 @@ impl<'a> Printer<'a> {
         self.write(Piece { part: read.part, batches: read.batches, offsets, grouping: Grouping::None }).await
     }
 
+    async fn fetch_again(
+        &mut self,
+        part: &PartitionName,
+        transaction: Transaction,
+        mut left: Range<i64>,
+    ) -> Result<(), Stop> {
+        while !left.is_empty() {
+            let Some(read) = self.fetch(&Offsets::from([(part.clone(), left.start)])).await?.pop() else { continue };
+            left.start = read.next;
+            self.write(Piece::of_transaction(read, transaction, left.end)).await?;
+        }
+        Ok(())
+    }
+
     async fn print_transactions(&mut self, ready: Vec<Ready>) -> Result<(), Stop> {
         for ready in ready {
             match ready {
                 _ if self.remaining == 0 => break,
                 _ if self.args.isolation == Isolation::ReadCommitted && !ready.is_committed() => {}
                 Ready::Kept(piece) => self.write(piece).await?,
-                Ready::Dropped(part, transaction, mut left) => {
-                    while !left.is_empty() {
-                        let Some(read) = self.fetch(&Offsets::from([(part.clone(), left.start)])).await?.pop() else {
-                            continue;
-                        };
-                        left.start = read.next;
-                        self.write(Piece::of_transaction(read, transaction, left.end)).await?;
-                    }
-                }
+                Ready::Dropped(part, transaction, left) => self.fetch_again(&part, transaction, left).await?,
             }
         }
         Ok(())

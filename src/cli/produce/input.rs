@@ -3,6 +3,9 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
+use std::sync::Once;
+
+use crate::cli::table::warn;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use memchr::{memchr, memmem};
@@ -35,7 +38,7 @@ pub(super) struct LineFormat {
 }
 
 impl LineFormat {
-    /// Returns `None` for a blank line between JSON records.
+    /// Returns `None` for a blank line between JSON records, and for an aborted record.
     fn parse(&self, line: &[u8]) -> Result<Option<Record>, String> {
         let record = |key: Option<&[u8]>, value: &[u8]| Record {
             key: key.map(<[u8]>::to_vec),
@@ -45,7 +48,14 @@ impl LineFormat {
         let mut record = match &self.key_separator {
             _ if line.len() > MAX_LINE_BYTES => return Err(format!("it is longer than {} MiB", MAX_LINE_BYTES >> 20)),
             None if self.json && line.trim_ascii().is_empty() => return Ok(None),
-            None if self.json => json_line::read(line)?,
+            None if self.json => {
+                static TOLD: Once = Once::new();
+                let Some(record) = json_line::read(line)? else {
+                    TOLD.call_once(|| warn("the records that the input marks as aborted are left out"));
+                    return Ok(None);
+                };
+                record
+            }
             None => record(self.key.as_deref().map(str::as_bytes), line),
             Some(separator) => {
                 let at = memmem::find(line, separator.as_bytes());

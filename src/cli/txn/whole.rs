@@ -8,8 +8,8 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use super::{Txn, partition_name, producer};
 use crate::cli::broker::{BrokerArgs, Offsets, block_on};
 use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
-use crate::cli::table::{escape, table, with_header};
-use crate::client::{Cluster, Isolation, PartitionName};
+use crate::cli::table::{escape, table, warn, with_header};
+use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use crate::config::{Config, Environment, Flags, HostPort};
 use crate::http::v1::{SentOffset, WholeTransaction, WrittenPartition};
 use crate::payload::json_line::Transaction;
@@ -62,7 +62,8 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
     parts.extend(
         (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),
     );
-    let cut = "this may not be all: it began before the broker started, or is larger than the history keeps\n";
+    let cut = "this may not be all: it began before the broker started, is larger than the history keeps, or has \
+               parts that are deleted or that you may not read\n";
     parts.extend((!txn.is_complete).then(|| cut.to_owned()));
     parts.join("\n")
 }
@@ -105,6 +106,11 @@ async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &W
             (PartitionName::new(&written.topic, written.partition), written.first_offset..written.last_offset + 1);
         let transaction =
             Transaction { producer_id: txn.producer_id, first_offset: left.start, marker_offset: None, state };
+        let start = cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        if start > left.start {
+            warn(&format!("the records of {}-{} below offset {start} are deleted", part.topic, part.index));
+            left.start = start;
+        }
         while !left.is_empty() {
             let from = Offsets::from([(part.clone(), left.start)]);
             let Some(read) = cluster.read(&from, Isolation::ReadUncommitted, FETCH_WAIT).await?.pop() else { continue };

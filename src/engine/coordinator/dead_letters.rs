@@ -71,7 +71,7 @@ impl CoordinatorState {
             };
             Some(Owed {
                 key: key.clone(),
-                origin: Origin { group: key.0.clone(), topic: topic.name.clone(), partition },
+                origin: Origin { group: key.0.clone(), topic: topic.name.clone(), topic_id: topic.id, partition },
                 config: self.group_configs(&key.0).dead_letters(),
                 catalog: Arc::clone(self.catalog()),
                 shipment: window.shipment().cloned(),

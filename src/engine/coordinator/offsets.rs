@@ -9,6 +9,7 @@ use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
 use crate::engine::group::share::Window;
+use crate::engine::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::engine::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
@@ -335,6 +336,10 @@ impl CoordinatorState {
         let Some(group) = self.groups.get(id) else { return Vec::new() };
         let old = self.stored_offsets(id).filter(|(part, committed)| {
             let Some((topic, _)) = self.catalog().part(*part) else { return true };
+            // Without its position, the next redrive would send all letters again.
+            if id.as_str().ends_with(REDRIVE_SUFFIX) && takes_letters(topic) {
+                return false;
+            }
             let age = OffsetAge { committed_ms: committed.at_wall_ms, expires_ms: committed.expires_wall_ms };
             group.is_offset_expired(&topic.name, age, retention_ms, now) && !self.is_pending(&(id.clone(), *part))
         });

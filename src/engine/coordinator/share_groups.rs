@@ -21,6 +21,8 @@ pub struct ShareProgress {
     pub start: Offset,
     /// The number of offsets above `start` that are done.
     pub done: i64,
+    /// No offset from here on is done.
+    pub reached: Offset,
     pub isolation: Isolation,
 }
 
@@ -28,7 +30,9 @@ impl ShareProgress {
     /// Counts the offsets below `end` that are not done. With the high watermark, this is the group's lag in Kafka's
     /// protocol, and every other figure derives from it.
     pub fn lag(self, log_start: Offset, end: Offset) -> i64 {
-        end.saturating_sub(self.start.max(log_start)).saturating_sub(self.done).max(0)
+        // Offsets that are done and deleted must not be subtracted twice.
+        let done = self.done.min(self.reached.saturating_sub(log_start).max(0));
+        end.saturating_sub(self.start.max(log_start)).saturating_sub(done).max(0)
     }
 }
 
@@ -94,6 +98,7 @@ impl CoordinatorState {
         ShareProgress {
             start: window.start(),
             done: window.done(),
+            reached: window.end(),
             isolation: self.group_settings(id, broker).isolation,
         }
     }

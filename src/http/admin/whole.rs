@@ -97,19 +97,23 @@ impl Ops {
     fn describe_whole(&self, timeline: &Timeline, caller: &Caller) -> WholeTransaction {
         let (catalog, mut heads_left) = (self.broker.catalog(), MAX_HEADS);
         let place = |part| named(&catalog, part).filter(|_| is_visible(&caller.permissions, &catalog, part));
+        let may_read = |it: &TopicPartition| caller.may(Operation::Read, ResourceType::Topic, &it.topic);
         let written = |here: &InPartition| {
-            let TopicPartition { topic, partition } = place(here.part).filter(|_| here.records > 0)?;
+            let TopicPartition { topic, partition } = place(here.part).filter(may_read)?;
             let ranges = self.ranges(here, timeline.producer.id, &mut heads_left).unwrap_or_default();
             let (first_offset, last_offset) = (here.offsets.start, here.offsets.end - 1);
             Some(WrittenPartition { topic, partition, records: here.records, first_offset, last_offset, ranges })
         };
-        let mut partitions: Vec<_> = timeline.parts.iter().filter_map(written).collect();
+        let with_records = || timeline.parts.iter().filter(|here| here.records > 0);
+        let mut partitions: Vec<_> = with_records().filter_map(written).collect();
         sort_by(&mut partitions, |one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
         let groups = timeline.groups.iter().filter(|entry| caller.sees_group(entry.group.as_str()));
         let offsets = groups.flat_map(|entry| entry.offsets.iter().map(move |staged| (&entry.group, *staged)));
         let offsets = offsets.filter_map(|(group, (part, offset))| {
             Some(SentOffset { group_id: group.to_string(), location: place(part)?, offset })
         });
+        let offsets: Vec<_> = offsets.collect();
+        let staged: usize = timeline.groups.iter().map(|entry| entry.offsets.len()).sum();
         // The history learns of a decision before it is stored, but of the last marker only afterwards.
         let state = match timeline.decided.filter(|_| timeline.finished_us.is_some()).map(|end| end.outcome) {
             Some(Outcome::Commit) => "committed",
@@ -122,9 +126,9 @@ impl Ops {
             producer_epoch: timeline.producer.epoch,
             state: state.to_owned(),
             began_unix_ms: timeline.began_wall_ms,
-            is_complete: timeline.is_whole,
+            is_complete: timeline.is_whole && partitions.len() == with_records().count() && offsets.len() == staged,
             partitions,
-            offsets: offsets.collect(),
+            offsets,
         }
     }
 

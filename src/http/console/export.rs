@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Sender};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::parameters::{Rows, Start};
 use super::routes::{ReadRoute, get, read};
@@ -29,7 +29,7 @@ pub(super) const MAX_EXPORTS: usize = 2;
 const PIECE_BYTES: usize = 128 << 10;
 /// Batch headers that are read at a time.
 const HEADS: usize = 128;
-/// After this much work, and at the end of a batch, an export pauses for `PAUSE_FACTOR` times as long.
+/// After this much work, an export pauses for `PAUSE_FACTOR` times as long.
 const SLICE: Duration = Duration::from_millis(10);
 const PAUSE_FACTOR: u32 = 9;
 /// A client that takes no piece for this long loses its export.
@@ -70,7 +70,8 @@ struct Export {
     search: Search,
     text: Vec<u8>,
     pieces: Sender<Piece>,
-    /// The time that the current slice has waited for the client.
+    /// When the current slice began, and how much of it was spent waiting or has had its pause.
+    began: Instant,
     waited: Duration,
 }
 
@@ -113,6 +114,7 @@ impl Console {
             format,
             text: heading.into(),
             pieces: sender,
+            began: Instant::now(),
             waited: Duration::ZERO,
         };
         let (caller, name) = (caller.clone(), topic.to_owned());
@@ -148,31 +150,25 @@ impl Export {
 
     /// Writes the next batches, and returns how long it has worked. This function blocks.
     fn slice(&mut self, log: &Readable, left: &mut Left) -> Result<Duration, ApiError> {
-        let (console, began) = (Arc::clone(&self.console), Instant::now());
+        let console = Arc::clone(&self.console);
         let mut decoder = Decoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
-        self.waited = Duration::ZERO;
+        (self.began, self.waited) = (Instant::now(), Duration::ZERO);
         left.offsets.start = left.offsets.start.max(whole_bounds(&log.published)?.log_start);
-        while !left.offsets.is_empty() && self.worked(began, &decoder) < SLICE {
-            match self.write_batches(log, left, &mut decoder, began) {
+        while !left.offsets.is_empty() && self.began.elapsed() < SLICE {
+            match self.write_batches(log, left, &mut decoder) {
                 // The next slice has a new view of the log.
                 Err(_) if log.was_compacted() || console.broker.log_start(left.part) > left.offsets.start => break,
                 written => written?,
             }
         }
-        Ok(self.worked(began, &decoder))
+        Ok(self.worked(&decoder))
     }
 
-    fn worked(&self, began: Instant, decoder: &Decoder) -> Duration {
-        began.elapsed().saturating_sub(self.waited + decoder.waited())
+    fn worked(&self, decoder: &Decoder) -> Duration {
+        self.began.elapsed().saturating_sub(self.waited + decoder.waited())
     }
 
-    fn write_batches(
-        &mut self,
-        log: &Readable,
-        left: &mut Left,
-        decoder: &mut Decoder,
-        began: Instant,
-    ) -> Result<(), ApiError> {
+    fn write_batches(&mut self, log: &Readable, left: &mut Left, decoder: &mut Decoder) -> Result<(), ApiError> {
         let (broker, max_bytes) = (Arc::clone(&self.console.broker), self.console.scans.max_decompressed_bytes);
         let heads = broker.batch_heads(log, &left.offsets, HEADS)?;
         let end = heads.last().map_or(left.offsets.end, |last| last.header.next_offset());
@@ -191,7 +187,7 @@ impl Export {
                 self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, abort, left, decoder)?;
             }
             left.offsets.start = header.next_offset();
-            if self.worked(began, decoder) >= SLICE {
+            if self.began.elapsed() >= SLICE {
                 return Ok(());
             }
         }
@@ -216,7 +212,7 @@ impl Export {
             let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
             let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&record)) else { continue };
             match self.format {
-                _ if !self.search.matches(&shown) => {}
+                _ if !self.search.decide(&shown).map_err(ApiError::unavailable)? => {}
                 Format::Csv => csv::write(left.index, &shown, abort.is_some(), &mut self.text),
                 Format::JsonLines => {
                     json_line::write((&self.topic, left.index), &shown, transaction.as_ref(), &mut self.text)
@@ -232,6 +228,20 @@ impl Export {
                 sent.inspect_err(|_| self.pieces = mpsc::channel(1).0)?;
                 self.waited += began.elapsed();
             }
+            self.pause_within_batch(decoder)?;
+        }
+        Ok(())
+    }
+
+    /// Ending the slice instead would mean decompressing the batch again.
+    fn pause_within_batch(&mut self, decoder: &Decoder) -> Result<(), ApiError> {
+        let worked = self.worked(decoder);
+        if worked >= SLICE {
+            let closed = async { timeout(worked * PAUSE_FACTOR, self.pieces.closed()).await.is_ok() };
+            if self.runtime.block_on(closed) {
+                return Err(ApiError::unavailable("The client has left."));
+            }
+            self.waited += self.worked(decoder);
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
+use crate::client::ClientError;
 use crate::client::redrive::{self, Redrive, RedriveError};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::ResourceKind;
@@ -149,6 +150,12 @@ impl Console {
 
 impl From<RedriveError> for ApiError {
     fn from(failure: RedriveError) -> Self {
-        Self::conflict(format!("The redrive has failed: {failure}."))
+        let is_denied = |error: &ClientError| error.name().is_some_and(|name| name.contains("AUTHORIZATION_FAILED"));
+        let sentence = format!("The redrive has failed: {failure}.");
+        if matches!(&failure, RedriveError::Client(error) if is_denied(error)) {
+            Self::forbidden(sentence)
+        } else {
+            Self::conflict(sentence)
+        }
     }
 }

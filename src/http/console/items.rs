@@ -157,7 +157,7 @@ impl Excerpt {
                 Meaning::Decoded { format, json } => {
                     (Some(*format), Some(Self::of(json.as_bytes(), max, search)), None)
                 }
-                Meaning::Undecoded(why) => (None, None, Some(why.clone())),
+                Meaning::Undecoded(why) | Meaning::Unanswered(why) => (None, None, Some(why.clone())),
             };
             Box::new(SchemaJson { id: *id, format, decoded, error })
         });

@@ -118,6 +118,8 @@ pub(super) struct Scanned {
     pub(super) ended_by: EndedBy,
     /// Records that were skipped, because their batch alone needs more memory than a scan has.
     pub(super) too_large: i64,
+    /// Records that a search has not found, and in which it has seen only the stored bytes.
+    undecoded: i64,
     pub(super) partitions_left_out: usize,
     pub(super) unreadable: Vec<i32>,
 }
@@ -312,6 +314,8 @@ impl<'a> Scan<'a> {
             if self.search.matches(&shown) {
                 self.row_bytes += Item::bytes_of(&shown, cut);
                 cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));
+            } else {
+                self.scanned.undecoded += i64::from(shown.is_undecoded());
             }
         }
         Ok(())

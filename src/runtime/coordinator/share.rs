@@ -71,7 +71,7 @@ impl Coordinator {
         }
         for ((group, part), buried) in buried {
             if let Some((topic, partition)) = self.state.catalog().part(part) {
-                let origin = Origin { group, topic: topic.name.clone(), partition };
+                let origin = Origin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
                 effects.emit(Event::GivenUp(Box::new((origin, buried))));
             }
         }

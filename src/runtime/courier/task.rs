@@ -70,7 +70,17 @@ impl Post for OnBroker {
         if packed.bare > 0
             && let Some(silenced) = admitted(&self.broker, NOT_COPIED)
         {
-            tracing::warn!(part = from.0, letters = packed.bare, silenced, "{NOT_COPIED}");
+            let (origin, first_offset) = (&packed.origin, packed.runs.first().map(|run| run.offsets.start));
+            let (group, topic) = (origin.group.as_str(), origin.topic.as_str());
+            tracing::warn!(
+                group,
+                topic,
+                partition = origin.partition,
+                first_offset,
+                letters = packed.bare,
+                silenced,
+                "{NOT_COPIED}"
+            );
         }
         Ok(packed)
     }

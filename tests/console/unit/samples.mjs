@@ -14,5 +14,5 @@ export const txn = (ref, state, first_offset, marker_offset = null) => ({ ref, s
 /** @param {T.Item[]} items @param {T.Txn[]} transactions @returns {T.Stretch} */
 export const stretch = (items, transactions = []) => ({
   now_unix_ms: 0, partitions: [], items, transactions, next: null, offsets_left: 0, dropped: 0,
-  scan: { offsets: items.length, records: items.length, aborted_records: 0, markers: 0, ended_by: 'limit', partitions_left_out: 0, too_large: 0, unreadable: [] },
+  scan: { offsets: items.length, records: items.length, aborted_records: 0, markers: 0, ended_by: 'limit', partitions_left_out: 0, too_large: 0, undecoded: 0, unreadable: [] },
 });

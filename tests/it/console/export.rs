@@ -9,7 +9,7 @@ use super::{OWN, fields, open, with_topic};
 use crate::broker::TestBroker;
 use crate::commands::told;
 use crate::process::child::eventually;
-use crate::produce_consume::{json_lines, play};
+use crate::produce_consume::{json_lines, play, start};
 use crate::raw::batch::{Batch, Codec};
 use crate::scrub::flip_last_byte;
 
@@ -39,6 +39,9 @@ fn an_export_has_the_whole_view_and_is_read_back() {
     let committed = export(&broker, "partition=0&view=committed");
     play(&broker, &[("produce copy --json", &committed, 0, "wrote 2 records in topic copy\n")]);
     assert_eq!(told(&broker, "consume copy --json").replace("\"copy\"", "\"t\""), committed);
+    let said = start(&broker, "produce other --json", &export(&broker, "partition=0")).wait_with_output().unwrap();
+    assert_eq!(said.stdout, b"wrote 3 records in topic other\n");
+    assert!(String::from_utf8_lossy(&said.stderr).contains("aborted are left out"));
     let csv = "partition,offset,time,aborted,key,value,headers\r\n\
                0,0,2023-11-14T22:13:20Z,false,\"base64:/w==\",\"\",\"h: v\"\r\n\
                0,1,2023-11-14T22:13:20.001Z,false,\"\",\"'=1+1\",\"h: v\"\r\n";

@@ -97,11 +97,9 @@ fn values_are_shown_and_searched_decoded_and_a_bad_schema_costs_only_its_own() {
         command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY", &url).env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_USER", "me");
         run(command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_PASSWORD", "secret")).stdout
     };
-    assert_eq!(
-        consume("--max-records 2"),
-        "{\"state\":\"SHIPPED\"}\n(schema 1, 5 bytes, not decoded: it is cut off, or does not match its schema)\n"
-    );
+    assert_eq!(consume("--max-records 2"), "{\"state\":\"SHIPPED\"}\n\0\0\0\0\x01\n");
     assert_eq!(consume("--raw --max-records 1"), "\0\0\0\0\x01\x02\n");
+    assert!(!consume("--raw --json").contains("value_schema"));
     let found = json_lines(&consume("--json --search shipped"));
     assert_eq!(
         json!([found.len(), found[0]["value"], found[0]["value_schema"]["decoded"]]),
@@ -126,4 +124,13 @@ fn a_registry_that_is_absent_away_silent_or_locked_leaves_the_schema_id() {
             "{error:?}"
         );
     }
+}
+
+#[test]
+fn a_search_does_not_pass_over_values_while_the_registry_is_away() {
+    let url = format!("http://127.0.0.1:{}", free_port());
+    let broker = with_values(Some(&url), "secret");
+    assert_eq!(broker.get("topics/t/records?search=shipped")["scan"]["undecoded"], 5);
+    let line = format!("consume t --search shipped --schema-registry {url}");
+    crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
 }

@@ -71,7 +71,11 @@ fn a_letter_has_kafkas_headers_on_one_node_and_in_a_cluster() {
                 named.map(|(name, value)| json!({"name": format!("__dlq.errors.{name}"), "value": value})).collect();
             json!([(copies == "true").then(|| format!("value-{offset}")), headers])
         };
-        let letters: Vec<_> = read(&broker, "dlq.t").iter().map(|letter| fields(letter, "value headers")).collect();
+        let of_kafka = |mut letter: Value| {
+            assert_eq!(letter["headers"].as_array_mut().unwrap().pop().unwrap()["name"], "__oncelog.topic.id");
+            fields(&letter, "value headers")
+        };
+        let letters: Vec<_> = read(&broker, "dlq.t").into_iter().map(of_kafka).collect();
         let exhausted = letter(2, "2", "Offset delivery count exceeded the threshold.");
         assert_eq!(letters, [letter(1, "1", "Offset rejected by client."), exhausted]);
     }
@@ -125,7 +129,7 @@ fn the_topic_may_be_created_compacted_or_too_small_for_a_copy() {
     let mut worker = Worker::join(broker.connect(), "b");
     assert_eq!((worker.fetch(9), worker.ack(&[(4..=6, REJECT)])), (vec![(4..=6, 1)], 0));
     await_start(&broker, 7);
-    assert_eq!(told(&broker, "consume dlq.small --key-separator ="), "t-0@4=\nt-0@5=value-0\nt-0@6=value-1\n");
+    assert_eq!(told(&broker, "consume dlq.small --key-separator ="), "g:t-0@4=\ng:t-0@5=value-0\ng:t-0@6=value-1\n");
 }
 
 #[test]
@@ -171,7 +175,7 @@ fn each_letter_is_sent_back_once_with_the_headers_of_its_record() {
         .fold(Batch::plain(1), |batch, (name, value)| batch.headed(&format!("__dlq.errors.{name}"), value));
     [foreign, Batch::plain(1)].iter().for_each(|batch| assert_eq!(client.produce("dlq.t", 0, None, batch).code, 0));
 
-    assert_eq!(told(&broker, "group redrive g --dry-run"), "2 records from dlq.t would be sent back\n");
+    assert_eq!(told(&broker, "group redrive g --dry-run"), "2 records from dlq.t would be sent back\nto t: 2\n");
     assert_eq!(fields(&told_json(&broker, "group redrive g --max-records 1"), "records has_more"), json!([1, true]));
     assert_eq!(
         fields(&broker.call("POST /v1/groups/g/redrive", r#"{"dry_run": false}"#, 200), "records has_more"),
@@ -199,6 +203,40 @@ fn a_deleted_record_is_sent_from_its_copy_or_stops_the_whole_redrive() {
         assert_eq!(fields(&told_json(&broker, line), "records from_copies lost"), json!(counts));
         assert_eq!(told(&broker, "consume t --from 4"), values);
     }
+}
+
+#[test]
+fn a_topic_that_is_deleted_or_created_again_never_gives_a_redrive_another_record() {
+    for (copies, counts) in [("true", [2, 2, 0]), ("false", [0, 0, 2])] {
+        let broker = TestBroker::start();
+        let mut client = with_letters(broker.connect(), &[(COPIES.0, copies)]);
+        reject_odd(&broker);
+        told(&broker, "topic delete t");
+        refused(&broker, "group redrive g", &["of t-0", "--skip-lost"]);
+        assert_eq!(told_json(&broker, "group redrive g --dry-run")["lost"], 2);
+        assert_eq!(client.create_topic_with("t", 1, &[]), 0);
+        assert_eq!(client.produce("t", 0, None, &Batch::plain(2).values("innocent", 2)).code, 0);
+        assert_eq!(
+            fields(&told_json(&broker, "group redrive g --skip-lost"), "records from_copies lost"),
+            json!(counts)
+        );
+        assert!(!told(&broker, "consume t --from 2").contains("innocent"));
+    }
+}
+
+#[test]
+fn offsets_that_are_done_and_deleted_count_once_in_the_lag_and_a_command_resets_the_group() {
+    let mut broker = TestBroker::start();
+    let mut client = with_letters(broker.connect(), &[]);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!((worker.fetch(4), worker.ack(&[(0..=0, RELEASE), (1..=3, ACCEPT)])), (vec![(0..=3, 1)], 0));
+    client.produce("t", 0, None, &Batch::plain(2));
+    assert_eq!(client.delete_records(2, "t", 0, 4), (0, 4));
+    assert_eq!(told_json(&broker, "group show g")["offsets"][0]["lag"], 2);
+    broker.crash();
+    broker.start_again(|_| {});
+    told(&broker, "group reset g --to-latest");
+    await_start(&broker, 6);
 }
 
 #[test]

@@ -9,7 +9,8 @@ use crate::engine::batch::build::Record;
 use crate::engine::batch::check::Keys;
 use crate::engine::batch::contents::{Contents, StoredRecord};
 use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::{GroupId, Offset, TopicName};
+use crate::engine::log::epochs::topic_id_text;
+use crate::engine::{GroupId, Offset, TopicId, TopicName};
 
 /// The group config that names the topic.
 pub const TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
@@ -21,11 +22,13 @@ pub const TOPIC_HEADER: &str = "__dlq.errors.topic";
 pub const PARTITION_HEADER: &str = "__dlq.errors.partition";
 pub const OFFSET_HEADER: &str = "__dlq.errors.offset";
 pub const GROUP_HEADER: &str = "__dlq.errors.group";
+/// Kafka has no such header. It tells a redrive that the topic was deleted and created again.
+pub const TOPIC_ID_HEADER: &str = "__oncelog.topic.id";
 const DELIVERIES_HEADER: &str = "__dlq.errors.delivery.count";
 const MESSAGE_HEADER: &str = "__dlq.errors.message";
 
-/// The most that the lengths and deltas of a letter with its six headers take.
-const FRAMING_BYTES: usize = 64;
+/// The most that the lengths and deltas of a letter with its seven headers take.
+const FRAMING_BYTES: usize = 72;
 
 /// The configs of a group that names a dead-letter topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,22 +57,29 @@ impl LetterConfig {
             return Err(NoTopic::WrongPrefix(self.topic.clone(), prefix.to_owned()));
         }
         let topic = catalog.topic(&self.topic).ok_or_else(|| NoTopic::Missing(self.topic.clone()))?;
-        let is_enabled = topic.settings.get(ENABLE_CONFIG).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
-        if is_enabled { Ok(topic) } else { Err(NoTopic::NotEnabled(self.topic.clone())) }
+        if takes_letters(topic) { Ok(topic) } else { Err(NoTopic::NotEnabled(self.topic.clone())) }
     }
 }
+
+pub fn takes_letters(topic: &Topic) -> bool {
+    topic.settings.get(ENABLE_CONFIG).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+}
+
+/// A redrive keeps its position in the group whose id is the share group's with this suffix.
+pub const REDRIVE_SUFFIX: &str = ".redrive";
 
 /// The group and the partition whose records were given up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     pub group: GroupId,
     pub topic: TopicName,
+    pub topic_id: TopicId,
     pub partition: i32,
 }
 
 /// The key of a letter that has none, in a compacted topic.
-pub fn stand_in_key(topic: &str, partition: i32, offset: Offset) -> Vec<u8> {
-    format!("{topic}-{partition}@{offset}").into_bytes()
+pub fn stand_in_key(group: &str, topic: &str, partition: i32, offset: Offset) -> Vec<u8> {
+    format!("{group}:{topic}-{partition}@{offset}").into_bytes()
 }
 
 /// What a batch of letters must be like.
@@ -84,7 +94,7 @@ pub struct Envelope {
 /// A batch of letters while their records are being read.
 #[derive(Debug)]
 pub struct Packing {
-    origin: Origin,
+    pub origin: Origin,
     envelope: Envelope,
     waiting: VecDeque<(Offset, i16, Cause)>,
     bytes: usize,
@@ -127,8 +137,9 @@ impl Packing {
         let Some((offset, deliveries, cause)) = self.waiting.pop_front() else { return };
         let Envelope { max_bytes, keys, is_repeated } = self.envelope;
         let headers = self.headers(offset, deliveries, cause);
-        let stand_in =
-            (keys == Keys::Needed).then(|| stand_in_key(self.origin.topic.as_str(), self.origin.partition, offset));
+        let stand_in = (keys == Keys::Needed).then(|| {
+            stand_in_key(self.origin.group.as_str(), self.origin.topic.as_str(), self.origin.partition, offset)
+        });
         let texts = headers.iter().flat_map(|(name, value)| [Some(name), value.as_ref()]).chain([stand_in.as_ref()]);
         let bare_bytes = texts.flatten().map(Vec::len).fold(FRAMING_BYTES, usize::saturating_add);
         let with_copy = |record: &StoredRecord<'_>| {
@@ -160,6 +171,7 @@ impl Packing {
             (GROUP_HEADER, self.origin.group.to_string()),
             (DELIVERIES_HEADER, deliveries.to_string()),
             (MESSAGE_HEADER, message.to_owned()),
+            (TOPIC_ID_HEADER, topic_id_text(self.origin.topic_id)),
         ];
         headers.into_iter().map(|(name, value)| (name.into(), Some(value.into_bytes()))).collect()
     }

@@ -196,6 +196,11 @@ impl Window {
         Self { runs, end: end.min(self.end), at_wall_ms: self.at_wall_ms, given_up: Arc::clone(&self.given_up) }
     }
 
+    /// No offset from here on was ever delivered.
+    pub fn end(&self) -> Offset {
+        self.end
+    }
+
     /// Counts the offsets above the start that are done.
     pub fn done(&self) -> i64 {
         let done = self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done());

@@ -154,7 +154,8 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
         assert_eq!((&get(path)["total"], get(path)["items"].to_string().contains("mine")), (&json!(1), true), "{path}");
     }
     let own = get("broker");
-    assert!(own["counts"].as_object().unwrap().values().all(|count| count == 1), "{own}");
+    let is_own = |(name, count): (&String, &Value)| count == 1 || name == "long_held_partitions" && count == 0;
+    assert!(own["counts"].as_object().unwrap().iter().all(is_own), "{own}");
     assert!(["storage", "listeners", "limits"].iter().all(|name| own[name].is_null()), "{own}");
     assert_eq!([&get("topics/mine")["groups"], &get("groups/mine")["lag_high_watermark"]], [1, 2]);
     assert_eq!(get("partitions/blocked")["items"][0]["holder"]["hidden"], true);

@@ -17,6 +17,7 @@ const GROUP: &str = "members";
 const MEMBERS: usize = 3;
 const SESSION_MS: i64 = 3_000;
 const TOPICS: [&str; 2] = ["other", "table"];
+const PARTITIONS: usize = 4 + 1;
 
 #[derive(Debug, Default)]
 struct Member {
@@ -178,7 +179,7 @@ impl Members {
     pub(super) fn own_all(&self, harness: &Harness) -> bool {
         let is_at_work = |member: &Member| harness.now.wall_ms < member.safe_until_ms && !member.assigned.is_empty();
         let assigned: usize = self.members.iter().map(|member| member.assigned.len()).sum();
-        self.members.iter().all(is_at_work) && assigned == harness.catalog.partition_count()
+        self.members.iter().all(is_at_work) && assigned == PARTITIONS
     }
 }
 
