@@ -133,6 +133,7 @@ STEPS = [
     Step("manual", FULL, 1, f"{SUITE} manual"),
     Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
     Step("queues", FULL, 1.5, f"{RELEASED} conformance/run queues", ("build", "release")),
+    Step("capacity", FULL, ALONE, f"{RELEASED} conformance/run capacity", ("build", "release", "servers")),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
     Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),

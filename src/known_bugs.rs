@@ -105,6 +105,10 @@ pub enum Bug {
     TruncatedBytesStored,
     /// A piece of a bulk file enters the journal although its upload has not succeeded.
     StoredBeforeUpload,
+    /// The same for a piece of an append.
+    BulkStoredBeforeUpload,
+    /// A follower that is behind tells a consumer that its offset is out of range.
+    FollowerSaysOutOfRange,
     /// Chunks are evicted although the bucket lacks their bytes.
     UnstoredBytesEvicted,
     /// A checkpoint lacks the bytes of files that are removed after its cut.
@@ -205,6 +209,13 @@ pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
 /// The bugs that random seeds in cluster mode must find.
 pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =
     [(Bug::ReplyBeforeConfirm, "reply-before-confirm"), (Bug::MarkerSentBeforeDecision, "marker-sent-before-decision")];
+
+/// The bugs that readers on followers and bulk appends show.
+pub const OF_CLUSTER_CAPACITY: [(Bug, &str); 3] = [
+    (Bug::FollowerSaysOutOfRange, "follower-says-out-of-range"),
+    (Bug::UnconfirmedGroupApplied, "unconfirmed-group-served"),
+    (Bug::BulkStoredBeforeUpload, "bulk-stored-before-upload"),
+];
 
 /// The bugs with which a deposed leader answers.
 pub const OF_CLUSTER_ANSWERS: [(Bug, &str); 3] = [

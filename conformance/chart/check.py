@@ -587,6 +587,28 @@ def replicas_case(chart: helm.Chart, given: dict[str, Any], internal: str, exter
     return objects, notes
 
 
+def racks(chart: helm.Chart) -> None:
+    """A broker's rack is a value, or else a label of its Pod, unless the configuration has one."""
+
+    def label(name: str) -> list[object]:
+        return [{"fieldRef": {"fieldPath": f"metadata.labels['{name}']"}}]
+
+    cases: list[tuple[dict[str, str], dict[str, str], list[object]]] = [
+        ({}, {}, label("topology.kubernetes.io/zone")),
+        ({"rackLabel": "row"}, {}, label("row")),
+        ({"rack": "east"}, {}, ["east"]),
+        ({"rackLabel": ""}, {}, []),
+        ({}, {"rack": "west"}, []),
+    ]
+    for values, settings, expected in cases:
+        given: dict[str, Any] = three()
+        given |= {"cluster": given["cluster"] | values, "config": {"cluster": settings}}
+        broker = render(chart, given)[0]["statefulset.yaml"][0]["spec"]["template"]["spec"]["containers"][0]
+        found = [it.get("valueFrom", it.get("value")) for it in broker["env"] if it["name"] == "ONCELOG_CLUSTER__RACK"]
+        if found != expected:
+            wrong(f"{values} and {settings} give the rack {found}")
+
+
 def overrides(chart: helm.Chart) -> None:
     """The user's placement replaces the chart's, and a Pod's Service is as closed as the bootstrap Service."""
     spread = [{"maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule"}]
@@ -651,6 +673,7 @@ def main():
         upgrade(chart)
         reuse_values(chart)
         overrides(chart)
+        racks(chart)
         # Renders as a subchart, with the longest release name that Helm accepts.
         longest = {"global": {"a": 1}, "enabled": True, "console": PUBLISHED} | three() | outside(advertised="{pod_name}")
         for document in flat(render(chart, longest, name="a" * 53)[0]):

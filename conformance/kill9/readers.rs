@@ -39,6 +39,8 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
         .set("enable.auto.commit", "false")
         .set("auto.offset.reset", "error")
         .set("fetch.wait.max.ms", run.mode.idle().as_millis().to_string())
+        // Where brokers have racks, each consumer reads from its own, which mostly is a follower.
+        .set("client.rack", if view == View::Committed { "r2" } else { "r3" })
         .set("isolation.level", level);
     let consumer: BaseConsumer = config.create().unwrap();
     let mut from_start = TopicPartitionList::new();

@@ -221,6 +221,10 @@ cluster:
     # The Secret and key that hold the CA of the endpoint's certificate, unless that is a public one.
     caSecret: ""
     caKey: ca.crt
+  # Consumers with a broker's rack as their client.rack read from it. Each broker takes this name, or else the value of this
+  # label of its Pod, which Kubernetes 1.35 and later copy from the node. An empty rackLabel gives it no rack.
+  rack: ""
+  rackLabel: topology.kubernetes.io/zone
   # The cache's size, in Mi or Gi. The node must have that much free. The emptyDir's limit is twice this plus 1Gi.
   cacheSize: 4Gi
   # With networkPolicy.enabled: egress rules for the database, the bucket and the service that hands out its keys.

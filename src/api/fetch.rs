@@ -2,6 +2,7 @@
 
 mod open;
 mod read;
+mod replicas;
 
 use std::pin::{Pin, pin};
 use std::time::Duration;
@@ -48,6 +49,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if let Some(cached) = session.session_mut() {
         cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request));
     }
+    let nodes = replicas::nodes_for(ctx, call, &request.rack_id);
     drop(request);
     let quota = FetchQuota::of(ctx, call);
     if let Some(throttle_ms) = quota.held_back() {
@@ -56,7 +58,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let requested: Vec<&PartitionFetch> =
         session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, &requested, isolation, &limits.at_most(quota.max_bytes())).await,
+        Ok(isolation) => fetch(ctx, call, (&requested, &nodes), isolation, &limits.at_most(quota.max_bytes())).await,
         Err(refusal) => {
             requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
         }
@@ -127,7 +129,9 @@ impl FetchEntry {
         let Some(part) = self.part else { return FetchOutcome::Refused };
         match &self.served {
             FetchData::Refused(_) => FetchOutcome::Refused,
-            FetchData::Diverged { bounds, .. } => FetchOutcome::Diverged(ReportedOffsets { part, bounds: *bounds }),
+            FetchData::Diverged { bounds, .. } | FetchData::Elsewhere { bounds, .. } => {
+                FetchOutcome::Diverged(ReportedOffsets { part, bounds: *bounds })
+            }
             FetchData::Records { bounds, records, .. } if records.size() == 0 => {
                 FetchOutcome::Empty(ReportedOffsets { part, bounds: *bounds })
             }
@@ -174,7 +178,7 @@ fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
     rights.cluster(Operation::ClusterAction).or(Err(Refusal::TopicAuthorizationFailed))
 }
 
-/// Returns the isolation level. Follower fetches are refused, because there are no followers (F-736).
+/// Returns the isolation level. Fetches of replicas are refused, because followers copy the journal instead (F-736).
 fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
     if is_follower(request) {
         return Err(Refusal::InvalidRequest);
@@ -186,16 +190,23 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 async fn fetch(
     ctx: &Ctx,
     call: &Call,
-    requested: &[&PartitionFetch],
+    (requested, mut nodes): (&[&PartitionFetch], &[i32]),
     isolation: Isolation,
     limits: &FetchLimits,
 ) -> Vec<FetchEntry> {
     let mut targets = open::open(ctx, call.rights(ctx), requested, limits.max_wait).await;
+    if ctx.broker.followed().is_some() {
+        Box::pin(replicas::catch_up(&mut targets)).await;
+    }
     let mut deadline = pin!(deadline(ctx, limits.max_wait));
     let mut timed_out = limits.max_wait.is_zero();
     loop {
-        let states = open::snapshot(&mut targets, isolation);
-        let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
+        let mut states = open::snapshot(ctx, &mut targets, isolation);
+        if !nodes.is_empty() {
+            replicas::redirect(ctx, call, std::mem::take(&mut nodes), &targets, &mut states);
+        }
+        let is_final = states.iter().any(TargetState::is_final) || targets.iter().any(FetchTarget::is_retired);
+        let at_once = timed_out || states.is_empty() || is_final;
         if at_once || enough(ctx, call, &mut targets, &states, limits).await {
             let (served, awaits_download) = read(ctx, call, &targets, states, limits).await;
             if awaits_download && served.iter().all(|served| served.bytes() == 0) {
@@ -208,7 +219,11 @@ async fn fetch(
                 .for_each(|(requested, served)| record_metrics(ctx, &catalog, requested, served, isolation));
             return targets
                 .iter()
-                .zip(served)
+                .zip(
+                    served
+                        .into_iter()
+                        .map(|it| if ctx.broker.followed().is_some() { replicas::on_follower(it) } else { it }),
+                )
                 .map(|(target, served)| FetchEntry { part: target.part(), served })
                 .collect();
         }
@@ -223,6 +238,7 @@ fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, serv
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
         }
+        ctx.broker.followed().into_iter().for_each(|logs| logs.count_served(records.size() as u64));
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.high_watermark
@@ -289,6 +305,7 @@ fn topics(
 }
 
 fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) -> Partition<Piece> {
+    let preferred_replica = if let FetchData::Elsewhere { node, .. } = served { Some(node) } else { None };
     let (bounds, diverging, aborted, records) = match served {
         FetchData::Refused(refusal) => {
             // Old clients do not know KAFKA_STORAGE_ERROR (F-728). An unknown or denied partition gets an empty list of
@@ -305,6 +322,7 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
         FetchData::Diverged { bounds, epoch, end, aborted } => {
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
         }
+        FetchData::Elsewhere { bounds, aborted, .. } => (bounds, None, aborted, bytes::Bytes::new().into()),
         FetchData::Records { bounds, aborted, records } => (bounds, None, aborted, records),
     };
     Partition {
@@ -314,6 +332,7 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
         last_stable_offset: bounds.limit(Isolation::ReadCommitted),
         log_start_offset: bounds.log_start,
         diverging,
+        preferred_replica,
         aborted,
         records,
     }

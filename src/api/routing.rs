@@ -1,4 +1,4 @@
-//! What a follower of a cluster does with each request. It has no `Broker`, and never answers from old state.
+//! What a follower of a cluster does with each request. It runs no owner, and never answers from old state.
 
 use kafka_protocol::messages::FetchRequest;
 
@@ -6,8 +6,9 @@ use super::ctx::{Call, Close, undecodable};
 use super::refused::refused_without_broker;
 use super::service::Handled;
 use super::{api_versions, sasl};
-use crate::config::Config;
+use crate::config::{Config, Reads};
 use crate::engine::Refusal;
+use crate::engine::fetch::replicas::REPLICA_VERSION;
 use crate::runtime::cluster::ClientRules;
 use crate::wire::fetch_response::Writer;
 use crate::wire::share::{SharePartition, ShareRequest, ShareResponse, SharedRecords};
@@ -97,6 +98,12 @@ pub const fn route(api: Api) -> Route {
         | Api::ShareGroupDescribe
         | Api::DescribeShareGroupOffsets => Route::Forward,
     }
+}
+
+/// Whether the leader may have sent this Fetch to a follower. Any other client has taken the follower for the leader.
+pub fn is_for_follower(call: &Call, config: &Config) -> bool {
+    let has_rack = || call.decode::<FetchRequest>().is_ok_and(|request| !request.rack_id.is_empty());
+    call.api == Api::Fetch && call.version >= REPLICA_VERSION && (config.cluster.reads == Reads::Spread || has_rack())
 }
 
 /// Returns the follower's own answer, or `None` if the leader must answer. That includes a request without any entry that

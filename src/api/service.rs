@@ -65,6 +65,7 @@ pub struct ConnectionState {
     pub transactional_id: OnceLock<TransactionalId>,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
+    pub sent_away: Mutex<crate::engine::fetch::replicas::SentAway>,
     /// Set once this broker has refused a Produce as a follower.
     pub has_refused_produce: OnceLock<()>,
 }

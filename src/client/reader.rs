@@ -229,7 +229,10 @@ impl Cluster {
         let topics = response.responses.iter().filter(|topic| topic.topic.as_str() == &*part.topic);
         let partition =
             topics.flat_map(|topic| &topic.partitions).find(|partition| partition.partition_index == part.index);
-        let Some(partition) = partition else { return Ok(None) };
+        // A leader that names a follower sends no records, but does if it is asked again.
+        let Some(partition) = partition.filter(|it| it.error_code != 0 || it.preferred_read_replica.0 < 0) else {
+            return Ok(None);
+        };
         check_code(partition.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
         let end = match isolation {
             Isolation::ReadUncommitted => partition.high_watermark,

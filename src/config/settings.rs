@@ -170,7 +170,10 @@ settings! {
         bucket_credentials: BucketCredentials = "keys", Choice(BucketCredentials::WORDS),
             "keys and web-identity read the usual AWS_ variables; only instance asks the machine's metadata service";
         node_id = "1", Parsed(Syntax::NodeId), "this broker's id, which must differ from that of the others; ordinal: the Pod's ordinal plus one";
-        rack: Option<String>, Parsed(Syntax::Text("a name")), kafka "broker.rack", "rack or zone that clients are told for this broker";
+        rack: Option<String>, Parsed(Syntax::Text("a name")), kafka "broker.rack", "this broker's rack or zone; consumers with the same client.rack read from it";
+        reads: Reads = "rack", Choice(Reads::WORDS),
+            "rack: consumers read from a broker in their rack, or else from the leader; spread: or else from any broker, by partition";
+        database_bytes_per_second: u64 = 16 * MIB, bytes(0, 1 << 40), "rate of large appends beyond which they go to the bucket";
         bind, Address, "bind address for requests that other brokers forward; default: a listener's host and port 9646, or a free port";
         advertised, Advertised, "address at which the other brokers reach cluster.bind; default: the bind address or host name";
         lease_ms: i64 = 2_000, ms(1_000, INT), "silence of the leader after which a follower takes over";
@@ -471,6 +474,13 @@ choices! {
         /// The storage below PostgreSQL is replicated.
         Storage = "storage",
         None = "none",
+    }
+
+    /// Which broker serves a consumer that has none in its rack.
+    Reads {
+        /// The leader does.
+        Rack = "rack",
+        Spread = "spread",
     }
 
     /// Where the keys for the bucket come from.

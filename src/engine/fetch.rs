@@ -1,5 +1,6 @@
 //! The rules of Fetch: which offsets a consumer may read, and how the partitions share a response's byte limit.
 
+pub mod replicas;
 pub mod session;
 pub mod sessions;
 

@@ -20,6 +20,11 @@ pub(super) struct Cluster {
     warm: IntGauge,
     leader_unreachable: IntGauge,
     follower_requests: Counters<FollowerResult>,
+    read_redirects: IntCounter,
+    followed_partitions: IntGauge,
+    served_bytes: IntCounter,
+    bulk_bytes: IntCounter,
+    bulk_fallbacks: IntCounter,
     refused_tunnels: IntCounter,
     halted: IntGauge,
     standby_missing: IntGauge,
@@ -46,6 +51,8 @@ pub(super) struct Cluster {
 pub struct ClusterGauges {
     pub node_id: i32,
     pub format: u8,
+    pub followed_partitions: u32,
+    pub served_bytes: u64,
     pub cache_bytes: u64,
     pub cache_misses: u64,
     pub lost_pieces: u64,
@@ -70,6 +77,11 @@ impl Cluster {
                 "Kafka requests that reached this broker while it followed",
                 "result",
             )?,
+            read_redirects: counter("read_redirects", "Partitions in Fetch responses that have sent a consumer to a follower")?,
+            followed_partitions: gauge("followed_partitions", "Partitions that consumers have lately read from this follower")?,
+            served_bytes: counter("follower_read_bytes", "Bytes of records that this broker has sent to consumers as a follower")?,
+            bulk_bytes: counter("bulk_bytes", "Bytes of appends that went to the bucket, past the database")?,
+            bulk_fallbacks: counter("bulk_fallbacks", "Times that large appends went back to the database, because the bucket was slow or away")?,
             refused_tunnels: counter("refused_tunnels", "Connections to cluster.bind that did not come from a member")?,
             halted: gauge("halted", "1 while the cluster is halted and needs a restore")?,
             standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
@@ -135,6 +147,8 @@ impl Metrics {
         cluster.format.set(gauges.format.into());
         cluster.cache_bytes.set(count(gauges.cache_bytes));
         cluster.checkpoint.set(gauges.checkpoint_wall_ms.map_or(0.0, seconds));
+        cluster.followed_partitions.set(gauges.followed_partitions.into());
+        raise(&cluster.served_bytes, gauges.served_bytes);
         raise(&cluster.cache_misses, gauges.cache_misses);
         raise(&cluster.lost_pieces, gauges.lost_pieces);
         raise(&cluster.resent_groups, gauges.resent_groups);
@@ -148,6 +162,23 @@ impl Metrics {
 
     pub fn follower_request(&self, result: FollowerResult) {
         self.cluster.iter().for_each(|cluster| cluster.follower_requests.inc(result));
+    }
+
+    pub fn reads_redirected(&self, partitions: usize) {
+        self.cluster.iter().for_each(|cluster| cluster.read_redirects.inc_by(partitions as u64));
+    }
+
+    pub fn bulk_uploaded(&self, bytes: usize) {
+        self.cluster.iter().for_each(|cluster| cluster.bulk_bytes.inc_by(bytes as u64));
+    }
+
+    pub fn bulk_fell_back(&self) {
+        self.cluster.iter().for_each(|cluster| cluster.bulk_fallbacks.inc());
+    }
+
+    /// Returns the bytes of bulk appends, and how often they fell back to the database.
+    pub fn bulk_counts(&self) -> (u64, u64) {
+        self.cluster.as_ref().map_or((0, 0), |cluster| (cluster.bulk_bytes.get(), cluster.bulk_fallbacks.get()))
     }
 
     pub fn tunnel_refused(&self) {

@@ -34,6 +34,8 @@ struct Shared {
     config: Arc<Config>,
     metrics: Arc<Metrics>,
     dialer: Arc<Dialer>,
+    /// Those of the follower, which get only Fetch.
+    reader: Arc<dyn Service>,
     handlers: OnceLock<Arc<dyn Service>>,
     rounds: Arc<Rounds>,
     /// The unused tunnel of each connection, and since when. One in use belongs to its request, and ends with it.
@@ -42,13 +44,20 @@ struct Shared {
 }
 
 impl Following {
-    pub fn new(config: Arc<Config>, metrics: Arc<Metrics>, dialer: Arc<Dialer>, rounds: Arc<Rounds>) -> Self {
+    pub fn new(
+        config: Arc<Config>,
+        metrics: Arc<Metrics>,
+        dialer: Arc<Dialer>,
+        rounds: Arc<Rounds>,
+        reader: Arc<dyn Service>,
+    ) -> Self {
         let responses = ResponseMemory::of(config.memory.answer_bytes);
         Self(Arc::new(Shared {
             config,
             metrics,
             dialer,
             rounds,
+            reader,
             handlers: OnceLock::new(),
             idle: Mutex::default(),
             responses,
@@ -85,6 +94,10 @@ impl Service for Following {
         match self.handlers_for(peer, request.api) {
             Some(handlers) => handlers.call(peer, request),
             None if request.api == Api::Produce => self.refuse_produce(peer, request),
+            None if self.0.serves_records(peer, &request) => {
+                self.0.metrics.follower_request(FollowerResult::Answered);
+                self.0.reader.call(peer, request)
+            }
             None => Box::pin(Arc::clone(&self.0).serve(Arc::clone(peer), request)),
         }
     }
@@ -123,11 +136,13 @@ impl Service for Following {
     }
 
     fn has_memory_waiters(&self) -> bool {
-        self.0.responses.has_waiters() || self.0.handlers.get().is_some_and(|handlers| handlers.has_memory_waiters())
+        self.0.responses.has_waiters()
+            || self.0.reader.has_memory_waiters()
+            || self.0.handlers.get().is_some_and(|handlers| handlers.has_memory_waiters())
     }
 
     fn catalog_entries(&self) -> usize {
-        self.0.handlers.get().map_or(0, |handlers| handlers.catalog_entries())
+        self.0.handlers.get().unwrap_or(&self.0.reader).catalog_entries()
     }
 
     fn abort_count(&self) -> u64 {
@@ -142,6 +157,15 @@ impl Shared {
 
     fn leading(&self) -> Option<&Arc<dyn Service>> {
         self.handlers.get().filter(|_| !self.membership().is_resigning())
+    }
+
+    fn serves_records(&self, peer: &Arc<Peer>, request: &Incoming) -> bool {
+        let membership = self.membership();
+        let follows =
+            || self.handlers.get().is_none() && matches!(membership.lead(), Lead::Other(_)) && membership.has_lease();
+        request.api == Api::Fetch
+            && follows()
+            && routing::is_for_follower(&Call::new(peer, request.clone()), &self.config)
     }
 
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {

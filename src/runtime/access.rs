@@ -54,7 +54,8 @@ impl Broker {
 
     /// Returns the ACLs and credentials as they are on disk.
     pub fn access(&self) -> Arc<Access> {
-        self.router().access()
+        let followed = self.following.as_ref().and_then(|membership| membership.rules());
+        followed.map_or_else(|| self.router().access(), |rules| Arc::clone(&rules.access))
     }
 
     /// Whether ACLs are enforced.

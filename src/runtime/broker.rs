@@ -22,7 +22,7 @@ use crate::engine::{
 };
 use crate::metrics::Metrics;
 use crate::runtime::aborts::Aborts;
-use crate::runtime::cluster::Leadership;
+use crate::runtime::cluster::{FollowedLogs, Leadership, Membership};
 use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
 use crate::runtime::faults::Faults;
@@ -74,6 +74,8 @@ pub struct Broker {
     pub(super) policy: Option<Policy>,
     stopping: watch::Sender<bool>,
     leadership: Option<Arc<Leadership>>,
+    /// Set for the broker with which a follower serves Fetch. Its router has no owners.
+    pub(super) following: Option<Arc<Membership>>,
 }
 
 #[derive(Debug, Clone)]
@@ -106,6 +108,7 @@ impl Broker {
             policy: None,
             stopping: watch::Sender::new(false),
             leadership: None,
+            following: None,
         }
     }
 
@@ -125,7 +128,21 @@ impl Broker {
         Self { leadership, ..self }
     }
 
-    /// Returns `None` on a single node.
+    #[must_use]
+    pub fn following(self, membership: Arc<Membership>) -> Self {
+        Self { following: Some(membership), ..self }
+    }
+
+    /// Returns the logs of a follower.
+    pub fn followed(&self) -> Option<&FollowedLogs> {
+        self.following.as_ref().map(|membership| &membership.logs)
+    }
+
+    pub fn is_in_cluster(&self) -> bool {
+        self.leadership.is_some() || self.following.is_some()
+    }
+
+    /// Returns `None` on a single node and on a follower.
     pub fn leadership(&self) -> Option<&Leadership> {
         self.leadership.as_deref()
     }
@@ -192,7 +209,7 @@ impl Broker {
 
     /// Returns the topics as they are on disk.
     pub fn catalog(&self) -> Arc<Catalog> {
-        self.router.catalog()
+        self.followed().map_or_else(|| self.router.catalog(), FollowedLogs::catalog)
     }
 
     pub fn router(&self) -> &Arc<Router> {

@@ -363,8 +363,19 @@ impl Broker {
                 if before.saturating_add(1).is_power_of_two() {
                     tracing::warn!(part = part.0, why, before, "a read is refused for now");
                 }
-                if self.leadership().is_some() {
+                if self.is_in_cluster() {
                     return Refusal::RequestTimedOut;
+                }
+            }
+            StoreError::Damaged(why) | StoreError::Broken(why) if self.followed().is_some() => {
+                let before = self.reads.refused.fetch_add(1, Ordering::Relaxed);
+                if before.saturating_add(1).is_power_of_two() {
+                    tracing::warn!(
+                        part = part.0,
+                        why,
+                        before,
+                        "this follower cannot read a log, and leaves that to the leader"
+                    );
                 }
             }
             StoreError::Damaged(why) => {

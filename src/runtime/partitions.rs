@@ -19,6 +19,7 @@ use crate::engine::partition::MarkerRequest;
 use crate::engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
+use crate::runtime::cluster::Uploads;
 use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::messages::{PartitionConfig, PartitionMessage};
 use crate::runtime::partition::lifecycle::Lifecycle;
@@ -32,6 +33,7 @@ use crate::runtime::router::Router;
 use crate::runtime::warnings::WarningLog;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
+use crate::store::disk::Way;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
@@ -170,6 +172,8 @@ pub struct Partitions {
     work: WorkQueue<Work>,
     /// See [`Pool::Files`].
     file_work: WorkQueue<Work>,
+    /// The flushes that wait for the bucket, in cluster mode.
+    uploads: Uploads<(Arc<Slot>, Box<PendingFlush>)>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
     /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
@@ -190,6 +194,7 @@ impl Partitions {
             clock,
             work: WorkQueue::default(),
             file_work: WorkQueue::default(),
+            uploads: Uploads::default(),
             flushing: AtomicUsize::new(0),
             damages: Mutex::default(),
             failed_reads: Mutex::default(),
@@ -545,11 +550,22 @@ impl Partitions {
         Ok(flush)
     }
 
-    /// Flushes a partition's log, and repeats while more was written meanwhile.
+    /// Flushes a partition's log, and repeats while more was written meanwhile. An upload frees the thread, and comes back as
+    /// [`Work::Flush`].
     fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
         while let Some(flush) = next {
-            match self.commits().timed(SyncedFile::Log, || flush.job.run()) {
+            let (flush, is_sent) = match flush.job.way() {
+                Way::Flush => (flush, false),
+                Way::Sent => (flush, true),
+                Way::Bucket(file) => {
+                    match self.uploads.offer(file, (Arc::clone(slot), Box::new(flush)), self.clock.mono_ms()) {
+                        Some((_, flush)) => (*flush, false),
+                        None => return Ok(()),
+                    }
+                }
+            };
+            match if is_sent { Ok(()) } else { self.commits().timed(SyncedFile::Log, || flush.job.run()) } {
                 Ok(()) => {}
                 // The topic was deleted during the flush, so its data no longer matters.
                 Err(_) if slot.shared.published().availability == Availability::Gone => {}
@@ -561,6 +577,20 @@ impl Partitions {
         }
         self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
+    }
+
+    /// See [`Uploads::upload_next`]. Several threads may call it.
+    pub fn upload_next(&self) {
+        self.resume(self.uploads.upload_next(&self.clock, self.settings.events.metrics()));
+    }
+
+    /// See [`Uploads::give_up_late`].
+    pub fn give_up_late_uploads(&self) {
+        self.resume(self.uploads.give_up_late(self.clock.mono_ms(), self.settings.events.metrics()));
+    }
+
+    fn resume(&self, flushes: Vec<(Arc<Slot>, Box<PendingFlush>)>) {
+        flushes.into_iter().for_each(|(slot, flush)| self.work.push(Work::Flush(slot, flush)));
     }
 
     /// Gives a turn to each partition that remembers producers, if that is due after `idle_ms`, and returns whether it was.

@@ -60,7 +60,7 @@ impl Broker {
         principal: &'a Principal,
         client_id: &'a str,
     ) -> Option<Meter<'a>> {
-        if !self.router().has_quotas() || principal.is_operator() {
+        if !self.router().has_quotas() && self.following.is_none() || principal.is_operator() {
             return None;
         }
         let applied = self.access().quotas.applied(direction, principal.name(), client_id)?;

@@ -58,6 +58,16 @@ impl Readable {
         self.shared.leader_epoch
     }
 
+    /// Whether a follower has opened the log again, so that only a new handle gets later records.
+    pub fn is_retired(&self) -> bool {
+        self.shared.is_retired()
+    }
+
+    /// Whether all records below `offset` are in the log, although they may not be published yet.
+    pub fn has_written(&self, offset: Offset) -> bool {
+        self.reader.as_ref().is_some_and(|reader| offset <= reader.written_end())
+    }
+
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.shared.watch()
     }
@@ -165,10 +175,11 @@ impl Broker {
         if let Some(readable) = self.readable_now(part) {
             return readable;
         }
-        let slot = self.router().partitions.slot(part).ok_or(Refusal::UnknownTopicOrPartition)?;
-        let shared = Arc::clone(&slot.shared);
+        let shared = self.shared(part).ok_or(Refusal::UnknownTopicOrPartition)?;
         let mut watch = shared.watch();
-        self.router().deliver(Outgoing::Partition(part, PartitionMessage::Load));
+        if self.followed().is_none() {
+            self.router().deliver(Outgoing::Partition(part, PartitionMessage::Load));
+        }
         let loaded = watch.wait_for(|now| now.availability != Availability::Unloaded);
         let opened = tokio::select! {
             loaded = loaded => loaded.is_ok(),
@@ -184,12 +195,17 @@ impl Broker {
 
     /// Like [`readable`](Self::readable), but returns `None` instead of waiting.
     pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
-        let Some(slot) = self.router().partitions.slot(part) else {
-            return Some(Err(Refusal::UnknownTopicOrPartition));
-        };
-        let readable = Readable::of(part, Arc::clone(&slot.shared));
+        let Some(shared) = self.shared(part) else { return Some(Err(Refusal::UnknownTopicOrPartition)) };
+        let readable = Readable::of(part, shared);
         let loaded = readable.published.availability != Availability::Unloaded;
         loaded.then(|| bounds(&readable.published).map(|_| readable))
+    }
+
+    fn shared(&self, part: PartitionId) -> Option<Arc<SharedPartition>> {
+        match self.followed() {
+            Some(followed) => followed.want(part),
+            None => self.router().partitions.slot(part).map(|slot| Arc::clone(&slot.shared)),
+        }
     }
 
     /// Returns the published log start, or -1 if the partition is not served (T-318).

@@ -99,7 +99,7 @@ fn empty_cache(dir: &Path) -> std::io::Result<PathBuf> {
 }
 
 fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
-    let Cluster { cache_bytes, journal_bytes, history_ms, .. } = config.cluster;
+    let Cluster { cache_bytes, journal_bytes, history_ms, database_bytes_per_second, .. } = config.cluster;
     let least_bytes = journal_bytes.map_or(0, |journal| journal + journal / 4);
     let cache_bytes = cache_bytes.unwrap_or(DEFAULT_CACHE_BYTES.min(free_bytes / 2).max(least_bytes));
     if cache_bytes > free_bytes {
@@ -114,6 +114,7 @@ fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
         cache_bytes,
         journal_bytes,
         history_ms,
+        database_bytes_per_second,
         copies_bytes: copies_bytes.map_or(COPIES_BYTES, |share| share.min(COPIES_BYTES)),
     })
 }

@@ -12,7 +12,9 @@ use super::{BackEnds, StartError};
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::runtime::cluster::{Candidacy, Candidate, Contact, Membership, Warming, metered_journal, metered_objects};
+use crate::runtime::cluster::{
+    Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
+};
 use crate::store::StoreError;
 use crate::store::cluster::members::advises_restore;
 use crate::store::cluster::{Follower, Limits, Mirror, Setup, Writer};
@@ -122,12 +124,19 @@ impl Member {
         let (Self { config, metrics, membership, .. }, timing) = (self, self.membership.timing());
         let mut candidate =
             Candidate::new(follower, Arc::clone(membership), config.cluster.lease_ms, Arc::clone(metrics));
+        let ((to_open, openings), (to_finish, opened)) = (channel::<Opening>(), channel());
+        thread("open-logs", move || drop(openings.iter().try_for_each(|opening| to_finish.send(opening.run()))))?;
         while !self.is_leaving.load(Ordering::Relaxed) {
             let pause_ms;
             (candidate, pause_ms) = match candidate.step(timing.now())? {
                 Candidacy::Follows(candidate, pause_ms) => (candidate, pause_ms),
                 Candidacy::Leads(writer) => return Ok(writer),
             };
+            let sent = candidate
+                .exchange_logs(opened.try_iter())
+                .into_iter()
+                .try_for_each(|it| to_open.send(it).map_err(drop));
+            sent.map_err(|()| StoreError::Broken("the thread that opens logs has ended".to_owned()))?;
             membership.set_status(candidate.status());
             timing.pause(pause_ms);
         }

@@ -9,7 +9,8 @@ use super::following::Member;
 use super::threads::{on_thread, thread};
 use crate::config::{Cluster, Config};
 use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, Upkeep};
+use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, UPLOADS_AT_ONCE, Upkeep};
+use crate::runtime::partitions::Partitions;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
@@ -17,6 +18,7 @@ use crate::store::cluster::Writer;
 const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;
 const DAMAGE_MS: u64 = 250;
+const LATE_UPLOADS_MS: u64 = 250;
 const STALL_CHECK_MS: u64 = 1_000;
 const WITHDRAWAL: Duration = Duration::from_secs(1);
 const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
@@ -53,6 +55,12 @@ impl Leader {
         leader.repeat("heartbeat", move |leadership| {
             seen = leadership.heartbeat(seen)?;
             Ok(HEARTBEAT_MS)
+        })?;
+        let mut shown = seen;
+        leader.repeat("readers", move |leadership| {
+            let pause_ms;
+            (shown, pause_ms) = leadership.show_confirmed(shown)?;
+            Ok(pause_ms)
         })?;
         leader.repeat("cache", |leadership| {
             leadership.check_lease();
@@ -92,6 +100,7 @@ impl Leader {
     /// Reports failures to the running broker from now on, and watches its logs and its coordinator.
     pub(super) fn serve(&mut self, router: &Arc<Router>) -> Result<(), StartError> {
         self.router.get_or_init(|| Arc::downgrade(router));
+        self.start_uploads(&router.partitions)?;
         // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
         let (watched, mut verified) = (Arc::downgrade(router), 0);
         self.repeat("damage", move |leadership| {
@@ -113,6 +122,15 @@ impl Leader {
             }
             Ok(STALL_CHECK_MS)
         })
+    }
+
+    fn start_uploads(&mut self, partitions: &Arc<Partitions>) -> Result<(), StartError> {
+        let with = |step: fn(&Partitions), pause_ms: u64| {
+            let partitions = Arc::downgrade(partitions);
+            move |_: &Leadership| Ok(partitions.upgrade().map(|it| step(&it)).map_or(STALL_CHECK_MS, |()| pause_ms))
+        };
+        (0..UPLOADS_AT_ONCE).try_for_each(|_| self.repeat("uploads", with(Partitions::upload_next, 0)))?;
+        self.repeat("late-uploads", with(Partitions::give_up_late_uploads, LATE_UPLOADS_MS))
     }
 
     /// Runs `step` on a thread of its own, with the pause that it returns, until it fails or the lead ends.

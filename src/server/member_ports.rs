@@ -94,8 +94,9 @@ impl ClusterPorts {
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
         let membership = Arc::new(Membership::new(Arc::new(RealTiming::new(clock.clone()))));
         let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
+        let reader = Arc::new(super::follower_reads::handlers((config, clock), metrics, &membership)?);
         let following =
-            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds));
+            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds), reader);
         let observer = ConnectionObserver {
             metrics: Arc::clone(metrics),
             connected: Arc::clone(connected),

@@ -6,6 +6,7 @@ mod cluster;
 mod declared;
 mod declared_access;
 mod fingerprint;
+mod follower_reads;
 mod following;
 mod http_ports;
 mod kafka_volume;

@@ -12,6 +12,15 @@ use parking_lot::Mutex;
 
 use crate::known_bugs::{Bug, is_in};
 
+/// What a large append still needs in order to be durable. Only cluster mode has more than one way.
+pub enum Way {
+    Flush,
+    /// An upload or a flush has sent its bytes already.
+    Sent,
+    /// An upload, which may leave some bytes or fail. The question is asked again after it.
+    Bucket(super::cluster::BulkFile),
+}
+
 /// An open file. It has no cursor, so threads can share it.
 pub trait File: Send + Sync {
     /// Writes all of `parts` back to back from `pos` on. On an error any prefix may have been written.
@@ -69,6 +78,11 @@ pub trait File: Send + Sync {
     /// the caller must call [`sync_data`](Self::sync_data) instead.
     fn send(&self, _end: u64) -> io::Result<bool> {
         Ok(false)
+    }
+
+    /// Says how the bytes below `end` should become durable. It never waits.
+    fn way_to(&self, _end: u64) -> Way {
+        Way::Flush
     }
 
     /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.

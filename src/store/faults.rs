@@ -328,6 +328,10 @@ struct FaultyFile {
 }
 
 impl File for FaultyFile {
+    fn way_to(&self, end: u64) -> super::disk::Way {
+        self.inner.way_to(end)
+    }
+
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
         self.faults.write(&self.path, parts, |parts| self.inner.write_at(parts, pos))
     }

@@ -38,6 +38,8 @@ pub struct Partition<P = Bytes> {
     pub log_start_offset: Offset,
     /// The epoch at which the client's log diverged from the broker's, and its end offset (v12, F-731).
     pub diverging: Option<(i32, Offset)>,
+    /// The node from which the consumer should read instead (v11).
+    pub preferred_replica: Option<i32>,
     /// The producer id and first offset of each aborted transaction in the records. `None` means null (T-513).
     pub aborted: Option<Vec<(i64, Offset)>>,
     /// Whole batches.
@@ -54,6 +56,7 @@ impl<P: Payload> Partition<P> {
             last_stable_offset: -1,
             log_start_offset: -1,
             diverging: None,
+            preferred_replica: None,
             aborted,
             records: Bytes::new().into(),
         }
@@ -134,7 +137,7 @@ impl<P: Payload> Writer<P> {
         }
         self.aborted(partition.aborted.as_deref());
         if self.version >= 11 {
-            self.head.put_i32(-1);
+            self.head.put_i32(partition.preferred_replica.unwrap_or(-1));
         }
         self.count(Some(partition.records.size()));
         self.records(partition.records);

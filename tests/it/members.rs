@@ -1,5 +1,7 @@
 //! Several brokers with node ids of their own, on the back ends in memory: what followers answer and forward.
 
+mod capacity;
+
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use super::brokers::wake;
 use super::fixture::Cluster;
 use super::load::Load;
 use super::network::{BUCKET, CLIENTS, DATABASE, Direction, Network};
-use super::records::{self, Open};
+use super::records::{self, Open, Steady};
 use super::relay::Relay;
 use super::three::{ALL, id_of, others};
 use super::wait;
@@ -73,6 +73,8 @@ struct Rounds<'a, 'b> {
     load: Load,
     dice: Dice,
     tallies: BTreeMap<Fault, Tally>,
+    /// The rounds that began with a follower that served consumers, and with a leader that had uploaded appends.
+    loaded: [u32; 2],
 }
 
 /// One fault while it lasts.
@@ -97,8 +99,9 @@ pub(super) fn rounds(cluster: &mut Cluster<'_>) {
     cluster.start_three();
     let count = cluster.options.rounds.unwrap_or(cluster.long_or(200, 0)).max(faults().len().try_into().unwrap());
     let (load, dice) = (Load::start(cluster.run), Dice::new(cluster.options.seed, 1 << 42));
+    let steady = Steady::start(cluster.run);
     let (first_group, began, mut deck) = (cluster.journal().0, now(), Vec::new());
-    let mut rounds = Rounds { cluster, network: &network, load, dice, tallies: BTreeMap::new() };
+    let mut rounds = Rounds { cluster, network: &network, load, dice, tallies: BTreeMap::new(), loaded: [0; 2] };
     for round in 1..=count {
         // No fault is drawn again before all others have been.
         if deck.is_empty() {
@@ -121,7 +124,7 @@ pub(super) fn rounds(cluster: &mut Cluster<'_>) {
     cluster.nodes.iter_mut().for_each(|node| node.process.spawn());
     cluster.await_three();
     cluster.pairs.check();
-    cluster.say(&format!("rounds {count} {}", load.finish()));
+    cluster.say(&format!("rounds {count} large batches {} {}", steady.finish(), load.finish()));
 }
 
 impl Rounds<'_, '_> {
@@ -132,6 +135,9 @@ impl Rounds<'_, '_> {
         self.load.burst(self.dice.ms(60, 300));
         // With the short lease, a busy machine can change the leader at any time.
         let (leader, follower) = (self.cluster.await_three(), usize::from(self.dice.permille(500)));
+        let nodes = &self.cluster.nodes;
+        self.loaded[0] += u32::from(others(leader).iter().any(|it| nodes[*it].metric("followed_partitions") > 0.0));
+        self.loaded[1] += u32::from(nodes[leader].metric("bulk_bytes_total") > 0.0);
         let victim = if fault.0 == Role::Leader { leader } else { others(leader)[follower] };
         let directions = [Direction::Both, Direction::Both, Direction::Sent, Direction::Received];
         let direction = directions[usize::try_from(self.dice.roll(4)).unwrap()];
@@ -226,6 +232,10 @@ impl Rounds<'_, '_> {
 
     /// Fails unless every fault has occurred.
     fn report(&mut self) {
+        let [read, uploaded] = self.loaded;
+        self.cluster
+            .say(&format!("rounds with readers on followers {read}, and with appends through the bucket {uploaded}"));
+        assert!(read > 0 && uploaded > 0);
         for fault @ (role, harm) in faults() {
             let tally = self.tallies.get_mut(&fault).filter(|tally| tally.rounds > 0);
             let Tally { rounds, dropped_packets, commits, take_overs } =

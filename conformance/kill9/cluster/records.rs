@@ -1,5 +1,8 @@
 //! Records that a scenario writes step by step, in topics that the load does not use.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use kafka_protocol::messages::AddPartitionsToTxnResponse;
@@ -249,5 +252,65 @@ impl Bulk {
                 count > 0
             });
         }
+    }
+}
+
+/// An idempotent producer that keeps sending numbered batches which are large enough for the bucket.
+pub(super) struct Steady {
+    run: &'static Run,
+    over: Arc<AtomicBool>,
+    thread: Option<JoinHandle<i32>>,
+}
+
+impl Steady {
+    const TOPIC: &str = "steady";
+    const BYTES: usize = 70_000;
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    pub(super) fn start(run: &'static Run) -> Self {
+        assert_eq!(run.broker.connect(Client::try_connect).unwrap().create_topic(Self::TOPIC, 1), 0);
+        let (answer, _) = line(run).settle(4, &init_producer_request(None, 0, NOBODY), |answer| answer.error_code);
+        let (producer, over) =
+            (Pid { id: answer.producer_id.0, epoch: answer.producer_epoch }, Arc::new(AtomicBool::new(false)));
+        let is_over = Arc::clone(&over);
+        let write = move || {
+            let (mut line, mut count) = (line(run), 0);
+            while !is_over.load(Ordering::Acquire) {
+                let batch = Batch {
+                    records: vec![(None, Some(Self::value(count).into_bytes()))],
+                    ..Batch::idempotent(producer, count, 1)
+                };
+                let request = produce_request(Self::TOPIC, 0, None, batch.bytes());
+                let appended = Appended::of(&line.settle(9, &request, |answer| Appended::of(answer).code).0);
+                assert_eq!((appended.code, appended.base_offset), (0, count.into()), "a large append");
+                count += 1;
+                std::thread::sleep(Self::PAUSE);
+            }
+            count
+        };
+        Self { run, over, thread: Some(std::thread::spawn(write)) }
+    }
+
+    fn value(number: i32) -> String {
+        format!("{number} {}", "s".repeat(Self::BYTES))
+    }
+
+    /// Ends the producer, and returns how many batches it has had acknowledged. Each must be there once.
+    #[track_caller]
+    pub(super) fn finish(mut self) -> usize {
+        self.over.store(true, Ordering::Release);
+        let (count, values) = (self.thread.take().unwrap().join().unwrap(), read(self.run, (Self::TOPIC, 0)));
+        assert!(
+            values.iter().cloned().eq((0..count).map(Self::value)),
+            "{} of {count} large batches, or others",
+            values.len()
+        );
+        values.len()
+    }
+}
+
+impl Drop for Steady {
+    fn drop(&mut self) {
+        self.over.store(true, Ordering::Release);
     }
 }

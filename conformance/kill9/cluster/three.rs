@@ -40,6 +40,7 @@ impl Cluster<'_> {
         let mut member = Node::new(&self.options.broker, &dir, &dir, proxy.address());
         network.into_iter().for_each(|network| member.move_to(&network.hosts[node]));
         member.process.set("ONCELOG_CLUSTER__NODE_ID", &id.to_string());
+        member.process.set("ONCELOG_CLUSTER__RACK", &format!("r{id}"));
         route.prefer(member.process.address());
         self.nodes.push(member);
         self.proxies.push(proxy);

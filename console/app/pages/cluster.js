@@ -27,6 +27,7 @@ const MEMBERS = [
   { head: 'State', cell: (each) => (each.role === 'leader' ? 'serving' : html`<div><span class=${each.state === 'warm' ? undefined : 'open-text'}>${each.state}</span><br /><span class="dim">${STANDINGS[each.state]}</span></div>`) },
   { head: 'Release', cell: (each) => each.release }, { head: 'Rack', cell: (each) => each.rack ?? html`<span class="dim">none</span>` },
   { head: 'Addresses', wide: true, cell: (each) => html`<div>${each.addresses.map((address) => html`<div class="figure">${address}</div>`)}</div>` },
+  { head: 'Consumers read', hint: 'The partitions that consumers have lately read from this follower, and what it has sent them since it started.', cell: (each) => (each.role === 'leader' ? 'the rest' : each.read_partitions || each.read_bytes ? `${counted(each.read_partitions ?? 0, 'partition')}, ${size(each.read_bytes)}` : html`<span class="dim">nothing</span>`) },
   { head: 'Lag', number: true, hint: 'How old the newest change was when this follower read it.', cell: (each) => (each.role === 'leader' ? null : lasting(each.lag_ms)) },
 ];
 
@@ -45,6 +46,7 @@ const REQUESTS = [{ head: 'Request', wide: true, cell: (each) => each.name }, { 
 
 const backEnds = (/** @type {T.BackEnds} */ cluster, /** @type {boolean} */ refused) => [
   ['Journal', html`<span class="age"><span class=${refused ? 'bad-text figure' : 'figure'}>${size(cluster.journal_bytes)}</span><${Meter} share=${cluster.journal_bytes / cluster.journal_limit_bytes} late=${refused} label="Journal used" /><span class="dim">of ${size(cluster.journal_limit_bytes)}</span></span>`, 'the newest changes, in the database; near the limit records are refused'],
+  ['Written', `${size(cluster.database_bytes)} through the database, ${size(cluster.bulk_bytes)} straight to the bucket`, cluster.bulk_fallbacks > 0 ? `by this leader; large appends fell back to the database ${counted(cluster.bulk_fallbacks, 'time')}` : 'by this leader'],
   ['Last checkpoint', cluster.checkpoint_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.checkpoint_unix_ms)} ago`, 'the bucket has everything up to then'],
   ["Leader's cache", `${size(cluster.cache_bytes)} of ${size(cluster.cache_limit_bytes)}`, `${counted(cluster.cache_misses, 'read')} needed a download`],
   cluster.lost_pieces > 0 && ['Lost objects', html`<span class="bad-text">${counted(cluster.lost_pieces, 'download')} failed</span>`, 'an object in the bucket is missing or wrong'],

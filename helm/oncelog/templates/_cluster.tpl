@@ -95,6 +95,13 @@ secrets:
   bucket-ca: {secretName: {{ quote . }}, items: [{key: {{ $bucket.caKey | default "ca.crt" | quote }}, path: ca.crt}]}
   {{- end }}
 env:
+  {{- $rackLabel := dig "rackLabel" "topology.kubernetes.io/zone" $given }}
+  {{- if $given.rack }}
+  - {name: ONCELOG_CLUSTER__RACK, value: {{ quote $given.rack }}}
+  {{- else if and $rackLabel (include "oncelog.several" .) (not $config.rack) }}
+  # The broker ignores the empty value that a missing label gives.
+  - {name: ONCELOG_CLUSTER__RACK, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $rackLabel | quote }}}}}
+  {{- end }}
   {{- with $bucket.existingSecret }}
   - name: AWS_ACCESS_KEY_ID
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ $bucket.accessKeyIdKey | default "AWS_ACCESS_KEY_ID" | quote }}}}

@@ -44,8 +44,23 @@ pub(super) struct CountedBytes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TargetState {
     Refused(Refusal),
-    Diverged { bounds: ReadBounds, epoch: i32, end: Offset, isolation: Isolation },
-    Valid { bounds: ReadBounds, from: Offset, isolation: Isolation },
+    Diverged {
+        bounds: ReadBounds,
+        epoch: i32,
+        end: Offset,
+        isolation: Isolation,
+    },
+    Valid {
+        bounds: ReadBounds,
+        from: Offset,
+        isolation: Isolation,
+    },
+    /// The position is valid, and the consumer should read from this node.
+    Elsewhere {
+        bounds: ReadBounds,
+        node: i32,
+        isolation: Isolation,
+    },
 }
 
 impl FetchTarget {
@@ -54,6 +69,10 @@ impl FetchTarget {
             Self::Refused(_) => None,
             Self::Open(open) => Some(open.readable.part()),
         }
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        matches!(self, Self::Open(open) if open.readable.is_retired())
     }
 
     pub(super) fn watch(&mut self) -> Option<&mut watch::Receiver<Published>> {
@@ -68,7 +87,7 @@ impl TargetState {
     /// Whether waiting cannot change the result, so the response is sent at once (F-727).
     pub(super) fn is_final(&self) -> bool {
         match self {
-            Self::Refused(_) | Self::Diverged { .. } => true,
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => true,
             Self::Valid { .. } => false,
         }
     }
@@ -76,7 +95,7 @@ impl TargetState {
     /// Whether records are available at the client's position and isolation level.
     pub(super) fn has_records(&self) -> bool {
         match self {
-            Self::Refused(_) | Self::Diverged { .. } => false,
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => false,
             Self::Valid { bounds, from, isolation } => *from < bounds.limit(*isolation),
         }
     }
@@ -143,22 +162,25 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
 }
 
 /// Takes one view of every partition and validates the client's position against it (T-503).
-pub(super) fn snapshot(targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
+pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
     let state = |target: &mut FetchTarget| match target {
         FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
         FetchTarget::Open(open) => {
             let view = *open.watch.borrow_and_update();
-            target_state(open, &view, isolation).unwrap_or_else(TargetState::Refused)
+            target_state(ctx, open, &view, isolation).unwrap_or_else(TargetState::Refused)
         }
     };
     targets.iter_mut().map(state).collect()
 }
 
-fn target_state(open: &OpenTarget, view: &Published, isolation: Isolation) -> Result<TargetState, Refusal> {
+fn target_state(ctx: &Ctx, open: &OpenTarget, view: &Published, isolation: Isolation) -> Result<TargetState, Refusal> {
     let bounds = bounds_at(view, open.position.offset, isolation)?;
     let current = open.readable.leader_epoch();
-    let epoch_end = |epoch| open.readable.epoch_end(epoch, current, bounds.high_watermark);
-    Ok(match check_position(&open.position, &bounds, current, epoch_end)? {
+    // A follower can serve confirmed records a moment before the leader has published them.
+    let is_early = ctx.broker.leadership().is_some() && open.readable.has_written(open.position.offset);
+    let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
+    let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
+    Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
         PositionCheck::Valid => TargetState::Valid { bounds, from: open.position.offset, isolation },
         PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
     })

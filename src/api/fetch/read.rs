@@ -30,6 +30,7 @@ const ZSTD_VERSION: i16 = 10;
 pub(super) enum FetchData {
     Refused(Refusal),
     Diverged { bounds: ReadBounds, epoch: i32, end: Offset, aborted: Option<Vec<(i64, Offset)>> },
+    Elsewhere { bounds: ReadBounds, node: i32, aborted: Option<Vec<(i64, Offset)>> },
     Records { bounds: ReadBounds, aborted: Option<Vec<(i64, Offset)>>, records: Piece },
 }
 
@@ -94,7 +95,7 @@ pub(super) async fn read(
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
     let (mut since_yield, mut awaits_download) = (0_usize, false);
-    let deadline = ctx.broker.leadership().map(|_| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
+    let deadline = ctx.broker.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
     for (target, state) in targets.iter().zip(states) {
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         let one = match (target, state, &mut reserved) {
@@ -138,6 +139,9 @@ fn empty(state: TargetState) -> FetchData {
         TargetState::Diverged { bounds, epoch, end, isolation } => {
             FetchData::Diverged { bounds, epoch, end, aborted: no_aborted(isolation) }
         }
+        TargetState::Elsewhere { bounds, node, isolation } => {
+            FetchData::Elsewhere { bounds, node, aborted: no_aborted(isolation) }
+        }
         TargetState::Valid { bounds, isolation, .. } => {
             FetchData::Records { bounds, aborted: no_aborted(isolation), records: Bytes::new().into() }
         }
@@ -154,7 +158,7 @@ fn no_aborted(isolation: Isolation) -> Option<Vec<(i64, Offset)>> {
 impl FetchData {
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Self::Refused(_) | Self::Diverged { .. } => 0,
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => 0,
             Self::Records { records, .. } => records.size(),
         }
     }

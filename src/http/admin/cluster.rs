@@ -40,6 +40,9 @@ pub struct MemberView {
     pub addresses: Vec<String>,
     /// The age of the last group when it read that; 0 for the leader.
     pub lag_ms: i64,
+    /// The partitions that consumers have lately read from a follower, and the bytes that it has sent them since it started.
+    pub read_partitions: Option<u32>,
+    pub read_bytes: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -69,6 +72,8 @@ impl ClusterView {
                 rack: member.contact.as_ref().and_then(|contact| contact.rack.clone()),
                 addresses: listeners.map(|(_, address)| address.to_string()).collect(),
                 lag_ms: member.condition.lag_ms,
+                read_partitions: member.condition.served.map(|served| served.partitions),
+                read_bytes: member.condition.served.map(|served| served.bytes),
             }
         };
         let (mirror, members) = (leadership.writer.mirror(), leadership.membership.view().members);

@@ -11,6 +11,7 @@ use crate::http::Caller;
 use crate::http::admin::cluster::ClusterView;
 use crate::http::admin::gauges::holds_back;
 use crate::http::admin::transactions::is_visible;
+use crate::metrics::Metrics;
 use crate::runtime::cluster::Leadership;
 use crate::wire::Api;
 
@@ -24,8 +25,8 @@ pub(super) const READS: &[ReadRoute] = &[
     }),
 ];
 
-fn back_ends(leadership: &Leadership) -> Value {
-    let writer = &leadership.writer;
+fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
+    let (writer, (bulk_bytes, bulk_fallbacks)) = (&leadership.writer, metrics.bulk_counts());
     let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
     let ClusterView { format, members, .. } = ClusterView::of(leadership);
     json!({
@@ -33,6 +34,9 @@ fn back_ends(leadership: &Leadership) -> Value {
         "members": members,
         "journal_bytes": writer.journal_bytes(),
         "journal_limit_bytes": limits.journal_bytes,
+        "database_bytes": writer.appended_bytes(),
+        "bulk_bytes": bulk_bytes,
+        "bulk_fallbacks": bulk_fallbacks,
         "cache_bytes": counts.cache_bytes,
         "cache_limit_bytes": limits.cache_bytes,
         "cache_misses": counts.misses,
@@ -110,7 +114,7 @@ impl Console {
             "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
             "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
-            "cluster": self.broker.leadership().map(back_ends),
+            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership, self.broker.metrics())),
         }))
     }
 

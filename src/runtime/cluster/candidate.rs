@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Lead, Membership, announce_ms, report};
+use super::{Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
 use crate::engine::Now;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
@@ -12,6 +12,8 @@ use crate::store::cluster::members::{Condition, Standing, halted_advice};
 use crate::store::cluster::{Claimed, DEPOSED, Follower, Writer};
 
 const BUSY_POLL_MS: u64 = 2;
+/// The pause while consumers read from this follower.
+const READERS_POLL_MS: u64 = 5;
 const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
@@ -19,6 +21,9 @@ const OUTAGE_LEASES: i64 = 2;
 
 pub struct Candidate {
     follower: Box<Follower>,
+    logs: LogFollower,
+    /// The logs that are to be opened.
+    openings: Vec<Opening>,
     membership: Arc<Membership>,
     lease_ms: i64,
     /// When a journal that has stayed silent may be claimed.
@@ -55,6 +60,8 @@ impl Candidate {
         let now = follower.mirror().now();
         Box::new(Self {
             follower: Box::new(follower),
+            logs: LogFollower::new(Arc::clone(&membership)),
+            openings: Vec::new(),
             membership,
             lease_ms,
             claim_mono_ms: now.mono_ms + lease_ms,
@@ -73,6 +80,12 @@ impl Candidate {
             Some(Obstacle::Halted(why) | Obstacle::Namesake(why)) => why,
             None => &self.status,
         }
+    }
+
+    /// Takes the logs that have been opened, and returns those that are to be.
+    pub fn exchange_logs(&mut self, opened: impl Iterator<Item = Opened>) -> Vec<Opening> {
+        opened.for_each(|opened| self.logs.finish(opened, self.follower.mirror().now()));
+        std::mem::take(&mut self.openings)
     }
 
     /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
@@ -118,6 +131,7 @@ impl Candidate {
         }
         let polled = self.follower.poll()?;
         polled.wall_ms.into_iter().for_each(|wall_ms| self.note_group(wall_ms));
+        self.openings.extend(self.logs.step(&mut self.follower, now)?);
         // The leader waits for the announcement that follows new rules.
         let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
         let lead = if self.follower.is_vacant() { Lead::Vacant } else { Lead::Other(self.follower.last_read().writer) };
@@ -133,6 +147,7 @@ impl Candidate {
             polled if polled.groups == 0 && self.is_due(now) => None,
             polled if polled.groups > 1 || self.follower.is_vacant() && polled.groups > 0 => Some(0),
             polled if polled.entries > 0 => Some(BUSY_POLL_MS),
+            _ if self.logs.has_logs() => Some(READERS_POLL_MS),
             _ => Some(IDLE_POLL_MS),
         })
     }
@@ -171,14 +186,14 @@ impl Candidate {
         if own.is_some() && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
-        own.is_some_and(|own| {
-            own.contact.is_some() && Condition { lag_ms: self.lag_ms, ..own.condition } != self.condition()
-        })
+        let essence =
+            |it: Condition| (it.standing, it.is_isolated, it.served.map(|Served { partitions, .. }| partitions > 0));
+        own.is_some_and(|own| own.contact.is_some() && essence(own.condition) != essence(self.condition()))
     }
 
     fn condition(&self) -> Condition {
         let (standing, is_isolated) = (self.membership.standing(), self.membership.isolation().is_some());
-        Condition { standing, is_isolated, lag_ms: self.lag_ms }
+        Condition { standing, is_isolated, lag_ms: self.lag_ms, served: Some(self.membership.logs.served()) }
     }
 
     fn announce(&mut self, now: Now) -> Result<(), StoreError> {

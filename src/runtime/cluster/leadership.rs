@@ -21,6 +21,8 @@ use crate::store::cluster::members::Condition;
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
+const SHOW_MS: u64 = 2;
+const NO_READERS_MS: u64 = 200;
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
 
 const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
@@ -110,6 +112,17 @@ impl Leadership {
             self.writer.confirm()?;
         }
         Ok(self.writer.position())
+    }
+
+    /// While consumers read from followers, they must not wait for a heartbeat to see the last records. This is a heartbeat
+    /// for them. It returns the new position, and the pause before the next call.
+    pub fn show_confirmed(&self, seen: i64) -> Result<(i64, u64), StoreError> {
+        let has_readers = |member: &Description| member.condition.served.is_some_and(|served| served.partitions > 0);
+        match (self.membership.view().members.iter().any(has_readers), self.writer.has_shown_all()) {
+            (false, _) => Ok((seen, NO_READERS_MS)),
+            (true, true) => Ok((self.writer.position(), SHOW_MS)),
+            (true, false) => Ok((self.heartbeat(seen)?, SHOW_MS)),
+        }
     }
 
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
-use super::LeaseAlarm;
+use super::{FollowedLogs, LeaseAlarm};
 use crate::engine::SortedMap;
 use crate::metrics::Metrics;
 use crate::runtime::readiness::Readiness;
@@ -64,6 +64,7 @@ impl View {
 pub struct Membership {
     timing: Arc<dyn Timing>,
     view: watch::Sender<View>,
+    pub logs: FollowedLogs,
     /// Since when each broker with a row has not served.
     away: Mutex<SortedMap<i32, i64>>,
     rules: Mutex<Option<Arc<ClientRules>>>,
@@ -89,6 +90,7 @@ impl Membership {
         Self {
             timing,
             view: watch::Sender::default(),
+            logs: FollowedLogs::default(),
             away: Mutex::default(),
             rules: Mutex::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),

@@ -2,16 +2,20 @@
 //! thread themselves.
 //!
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
-//! - [`Warming`] keeps a follower's cache ready for that.
+//! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
+//! - [`Uploads`] gathers a leader's bulk appends into objects.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 
 mod candidate;
 mod checkpointer;
+mod followed;
 mod leadership;
+mod log_follower;
 mod membership;
 mod metered;
 mod settling;
+mod uploads;
 mod warming;
 
 use std::time::Duration;
@@ -20,12 +24,15 @@ use tokio::sync::Notify;
 
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
+pub use followed::FollowedLogs;
 pub use leadership::{Leadership, Upkeep};
+pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
 pub use metered::{metered_journal, metered_objects};
+pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
-pub use crate::store::cluster::members::{Address, Contact, Description, Standing};
+pub use crate::store::cluster::members::{Address, Contact, Description, Served, Standing};
 pub use crate::store::meta::ClientRules;
 
 use crate::clock::Clock;
@@ -83,10 +90,12 @@ fn announce_ms(lease_ms: i64) -> i64 {
 
 /// Publishes what leaders and followers both know.
 fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
-    let counts = mirror.counts();
+    let (counts, served) = (mirror.counts(), membership.logs.served());
     metrics.set_cluster(&ClusterGauges {
         node_id: mirror.member().0,
         format: mirror.format(),
+        followed_partitions: served.partitions,
+        served_bytes: served.bytes,
         cache_bytes: counts.cache_bytes,
         cache_misses: counts.misses,
         lost_pieces: counts.lost_pieces,

@@ -315,32 +315,10 @@ impl Harness {
     }
 
     /// Reads every batch from the one that holds `from` on, up to `limit`.
-    pub(crate) fn read_span(&self, part: PartitionId, mut from: Offset, limit: Offset) -> Vec<ReadBatch> {
+    pub(crate) fn read_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
-        let mut found = Vec::new();
-        while from < limit {
-            let request = LogRead {
-                from,
-                limit,
-                max_bytes: 1 << 20,
-                at_least_one: true,
-                memory_bytes: usize::MAX,
-                mode: ReadMode::Block,
-            };
-            match self.without_faults(|| reader.read(&request)).expect("readable") {
-                ReadOutcome::Bytes { bytes, next_offset } => {
-                    assert!(
-                        next_offset > from,
-                        "bytes missing at {from} below {limit} of {part:?}: {:#?}",
-                        self.tail()
-                    );
-                    split(&bytes, &mut found);
-                    from = next_offset;
-                }
-                ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_) => panic!("nothing at {from}"),
-            }
-        }
-        found
+        let read = self.without_faults(|| try_read_span(&reader, from, limit));
+        read.unwrap_or_else(|error| panic!("{part:?} cannot be read: {error}: {:#?}", self.tail()))
     }
 
     /// Returns what a read_committed consumer delivers, without markers and aborted batches.
@@ -371,6 +349,30 @@ impl Harness {
             })
             .collect()
     }
+}
+
+/// As [`Harness::read_span`], for any log.
+pub(crate) fn try_read_span(
+    reader: &crate::store::log::LogReader,
+    mut from: Offset,
+    limit: Offset,
+) -> Result<Vec<ReadBatch>, crate::store::StoreError> {
+    let mut found = Vec::new();
+    while from < limit {
+        let request = LogRead {
+            from,
+            limit,
+            max_bytes: 1 << 20,
+            at_least_one: true,
+            memory_bytes: usize::MAX,
+            mode: ReadMode::Block,
+        };
+        let ReadOutcome::Bytes { bytes, next_offset } = reader.read(&request)? else { panic!("nothing at {from}") };
+        assert!(next_offset > from, "bytes missing at {from} below {limit}");
+        split(&bytes, &mut found);
+        from = next_offset;
+    }
+    Ok(found)
 }
 
 /// Drops the markers and the aborted batches of one fetch, as a read_committed consumer does.

@@ -47,8 +47,8 @@ pub struct PartitionSource {
 }
 
 /// Rebuilds a partition's state from its log.
-struct Rebuild {
-    engine: Partition,
+pub(in crate::runtime) struct Rebuild {
+    pub(in crate::runtime) engine: Partition,
     fresh: Partition,
     now: Now,
 }
@@ -196,7 +196,7 @@ pub(super) fn salvage(
 }
 
 impl Rebuild {
-    fn of(log_start: Offset, now: Now) -> Self {
+    pub(in crate::runtime) fn of(log_start: Offset, now: Now) -> Self {
         let fresh = Partition::new(log_start, log_start);
         Self { engine: fresh.clone(), fresh, now }
     }
@@ -251,8 +251,7 @@ impl PartitionSource {
     }
 
     fn open_options<'a>(&self, starts: &'a Incarnations) -> LogFacts<'a> {
-        let PartitionRow { point, log_start, .. } = self.row;
-        LogFacts { point, log_start, clean: self.clean, proven_end: self.durable_end, tail: Tail::MayBeTorn, starts }
+        LogFacts { clean: self.clean, proven_end: self.durable_end, ..LogFacts::after_crash(&self.row, starts) }
     }
 }
 

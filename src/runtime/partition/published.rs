@@ -1,6 +1,6 @@
 //! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -79,6 +79,7 @@ pub struct SharedPartition {
     pub(in crate::runtime) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
+    is_retired: AtomicBool,
 }
 
 impl SharedPartition {
@@ -91,6 +92,7 @@ impl SharedPartition {
             flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
             appended_bytes: AtomicU64::new(0),
+            is_retired: AtomicBool::new(false),
         }
     }
 
@@ -129,7 +131,16 @@ impl SharedPartition {
         self.reader.lock().clone()
     }
 
-    pub(super) fn set_reader(&self, reader: LogReader) {
+    /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.
+    pub(in crate::runtime) fn retire(&self) {
+        self.published.send_modify(|_| self.is_retired.store(true, Ordering::Release));
+    }
+
+    pub fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::Acquire)
+    }
+
+    pub(in crate::runtime) fn set_reader(&self, reader: LogReader) {
         *self.reader.lock() = Some(reader);
     }
 

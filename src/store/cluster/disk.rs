@@ -10,23 +10,19 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::IS_SMALL;
-use super::backend::Unavailable;
-use super::cache::{Local, as_usize};
+use super::bulk::{BulkFile, Pack};
+use super::cache::as_usize;
 use super::downloads::as_io;
 use super::format::Entry;
 use super::mirror::Mirror;
-use super::node::{Node, Source, read_held};
-use super::packing::{OBJECT_BYTES, pack};
+use super::node::Node;
 use super::writer::{GROUP_BYTES, Writer};
 use crate::engine::sort_by;
-use crate::known_bugs::{Bug, is_in};
-use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX};
+use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX, Way};
 use crate::store::names::CHUNKS;
 
 /// A long write is sent in parts of this size, so that other entries can pass.
 const PART_BYTES: u64 = if IS_SMALL { 300 } else { 256 << 10 };
-/// A read of this size is taken for that of a consumer or a scan.
-const SEQUENTIAL_BYTES: usize = 32 << 10;
 
 pub struct ClusterDisk(Arc<Writer>);
 
@@ -226,11 +222,6 @@ impl Handle {
         &self.writer.mirror
     }
 
-    /// A failure of the cache is no damage of a log. The process restarts soon, and the read can then be repeated.
-    fn as_read_error(&self, error: io::Error) -> io::Error {
-        if self.mirror().cache.check().is_err() { io::Error::other(Unavailable(error.to_string())) } else { error }
-    }
-
     fn queued_bytes(&self) -> usize {
         self.mirror().state.lock().queue.bytes
     }
@@ -261,26 +252,8 @@ impl Handle {
         state.send(Entry::Write { file, at, bytes: bytes.into(), wall_ms }).map(|()| length < unsent)
     }
 
-    /// Uploads the next unsent bytes as one object, and returns whether the file still exists.
-    fn upload_part(&self) -> io::Result<bool> {
-        let _changing = self.node.changing.lock();
-        if self.mirror().state.lock().directory.node(self.node.number).is_none() {
-            return Ok(false);
-        }
-        let content = self.node.content.lock();
-        let range = content.sent..content.size.min(content.sent + OBJECT_BYTES);
-        let (local, mut bytes) = (content.local.part(&range), Vec::with_capacity(as_usize(range.end - range.start)));
-        drop(content);
-        read_held(&local, &range, &mut bytes)?;
-        let (name, file) = (self.writer.open_name(), self.node.number);
-        let pieces = pack(name.1, &bytes, [range])?;
-        let uploaded = self.mirror().bucket.put_data(&name.1, bytes.into()).map_err(io::Error::other);
-        if !is_in(Bug::StoredBeforeUpload) {
-            uploaded?;
-        }
-        let mut state = self.mirror().state.lock();
-        pieces.into_iter().try_for_each(|piece| state.send(Entry::Stored { file, used: piece.range(), piece }))?;
-        Ok(state.directory.node(file).is_some())
+    fn bulk_file(&self) -> BulkFile {
+        BulkFile { writer: Arc::clone(&self.writer), node: Arc::clone(&self.node) }
     }
 }
 
@@ -290,38 +263,11 @@ impl File for Handle {
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        if buf.len() >= SEQUENTIAL_BYTES {
-            self.mirror().read_ahead(&self.node, pos);
-        }
-        self.mirror().read(&self.node, buf, pos).map_err(|error| self.as_read_error(error))
+        self.mirror().read_at(&self.node, buf, pos)
     }
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
-        if buf.len() >= SEQUENTIAL_BYTES {
-            self.mirror().read_ahead(&self.node, pos);
-        }
-        let mut filled = 0;
-        while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            let at = pos.saturating_add(filled as u64);
-            let (local, end) = match self.node.locate(at)? {
-                Source::Local(local, end) => (local, end),
-                Source::Bucket(..) => return Ok((filled > 0).then_some(filled)),
-                Source::End => break,
-            };
-            let part = rest.split_at_mut(rest.len().min(as_usize(end - at))).0;
-            let read = match &local {
-                Local::Memory(_) => local.read(part, at).map(|()| Some(part.len())),
-                Local::Chunk(chunk) => {
-                    chunk.file_if_open().map_or(Ok(None), |file| file.read_at_nowait(part, at - chunk.at))
-                }
-            };
-            let read = read.map_err(|error| self.as_read_error(self.mirror().cache.failed(error)))?.unwrap_or(0);
-            filled += read;
-            if read < part.len() {
-                return Ok((filled > 0).then_some(filled));
-            }
-        }
-        Ok(Some(filled))
+        self.mirror().read_at_nowait(&self.node, buf, pos)
     }
 
     fn supports_nowait(&self) -> bool {
@@ -329,11 +275,7 @@ impl File for Handle {
     }
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
-        self.mirror().read_ahead(&self.node, pos);
-        let Source::Local(Local::Chunk(chunk), end) = self.node.locate(pos)? else {
-            return Err(ErrorKind::Unsupported.into());
-        };
-        chunk.file()?.send_to(socket, pos - chunk.at, len.min(as_usize(end - pos)))
+        self.mirror().send_to(&self.node, socket, pos, len)
     }
 
     fn device_reads(&self) -> Option<u64> {
@@ -362,9 +304,8 @@ impl File for Handle {
     fn sync_data(&self) -> io::Result<()> {
         let end = self.node.size();
         while self.sending == Sending::Bulk && self.unsent(end) > PART_BYTES {
-            if !self.upload_part()? {
-                return Ok(());
-            }
+            let Some(pack) = Pack::of_rewritten(&self.bulk_file())? else { return Ok(()) };
+            pack.upload()?;
         }
         while self.unsent(end) > 0 {
             if self.queued_bytes() > GROUP_BYTES {
@@ -381,6 +322,14 @@ impl File for Handle {
         let has_room = self.queued_bytes() <= 2 * GROUP_BYTES;
         while has_room && self.send_part(end)? {}
         Ok(has_room)
+    }
+
+    fn way_to(&self, end: u64) -> Way {
+        match self.sending {
+            _ if self.unsent(end) == 0 => Way::Sent,
+            Sending::InParts => self.bulk_file().if_beyond_rate().map_or(Way::Flush, Way::Bucket),
+            Sending::Whole | Sending::Bulk => Way::Flush,
+        }
     }
 
     /// A cache is never older than its process, so it holds nothing that a failed flush has lost.

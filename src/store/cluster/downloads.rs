@@ -126,6 +126,22 @@ impl Mirror {
         }
     }
 
+    /// Returns up to where the bytes from `pos` on can be read without a wait, and starts the download that comes next.
+    pub(super) fn cached_end(&self, node: &Arc<Node>, pos: u64) -> u64 {
+        let content = node.content.lock();
+        let gap = content.local.gaps(&(pos.min(content.size)..content.size)).first().map(|gap| gap.start);
+        let Some(end) = gap.filter(|_| self.setup.has_download_threads) else { return content.size };
+        let piece = content.pieces.find(end).map(|span| span.value);
+        drop(content);
+        let mut state = self.downloads.state.lock();
+        // A bucket that is away is asked by one download at a time.
+        let may_ask = if state.outage.is_some() { state.outcomes.is_empty() } else { state.queue.len() < MAX_QUEUED };
+        drop(piece.filter(|_| may_ask).map(|piece| self.downloads.request(&mut state, node, piece, true)));
+        drop(state);
+        self.read_ahead(node, end);
+        end
+    }
+
     fn download(&self, node: &Arc<Node>, piece: Piece) -> io::Result<Arc<Chunk>> {
         self.counters.misses.fetch_add(1, Ordering::Relaxed);
         if self.setup.has_download_threads {

@@ -15,7 +15,7 @@ use super::mirror::Mirror;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::meta::{ClientRules, Replica, changes_rules};
+use crate::store::meta::{CatalogChange, ClientRules, Replica, catalog_change, changes_rules};
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
@@ -32,6 +32,7 @@ pub struct Follower {
     knows_bucket: bool,
     /// Whether [`new_rules`](Self::new_rules) has something to return.
     has_new_rules: bool,
+    catalog_change: CatalogChange,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,7 +110,16 @@ impl Follower {
         }
         let (chain, mirror, knows_bucket) = (Chain::new(journal, &mirror, start), Arc::new(mirror), newest.is_some());
         let (unapplied, step) = (VecDeque::new(), Step::Read);
-        Ok(Self { mirror, chain, unapplied, step, is_vacant, knows_bucket, has_new_rules: true })
+        Ok(Self {
+            mirror,
+            chain,
+            unapplied,
+            step,
+            is_vacant,
+            knows_bucket,
+            has_new_rules: true,
+            catalog_change: CatalogChange::Topics,
+        })
     }
 
     pub fn mirror(&self) -> &Arc<Mirror> {
@@ -161,6 +171,11 @@ impl Follower {
         Ok(rules)
     }
 
+    /// Returns the most that the applied groups have changed since the last call.
+    pub fn take_catalog_change(&mut self) -> CatalogChange {
+        std::mem::replace(&mut self.catalog_change, CatalogChange::None)
+    }
+
     /// Reads the next groups, and applies those that are known to be confirmed.
     pub fn poll(&mut self) -> Result<Polled, StoreError> {
         if self.step != Step::Read {
@@ -191,6 +206,9 @@ impl Follower {
         while let Some((at, group)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
             group.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
             self.has_new_rules |= group.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
+            let commits =
+                group.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
+            self.catalog_change = commits.map(|rows| catalog_change(rows)).fold(self.catalog_change, Ord::max);
             self.chain.confirmed = self.chain.confirmed.max(at);
         }
         Ok(())

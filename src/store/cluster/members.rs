@@ -54,6 +54,17 @@ pub struct Condition {
     pub is_isolated: bool,
     /// The age of the last group when a follower read it.
     pub lag_ms: i64,
+    /// `None` for a leader, and for a release whose followers serve no records.
+    pub served: Option<Served>,
+}
+
+/// What a follower does for consumers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Served {
+    /// The logs that it follows, because a consumer has read them lately.
+    pub partitions: u32,
+    /// The size of the records that it has sent since it started.
+    pub bytes: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -130,8 +141,12 @@ impl Description {
             true => (None, Condition::default()),
             false => {
                 let standing = *Standing::ALL.get(usize::from(from.u8()?))?;
-                let condition = Condition { standing, is_isolated: from.u8()? != 0, lag_ms: from.i64()? };
-                (Some(Contact::decode(from)?), condition)
+                let (is_isolated, lag_ms, contact) = (from.u8()? != 0, from.i64()?, Contact::decode(from)?);
+                let served = from.array().zip(from.array()).map(|(partitions, bytes)| Served {
+                    partitions: u32::from_be_bytes(partitions),
+                    bytes: u64::from_be_bytes(bytes),
+                });
+                (Some(contact), Condition { standing, is_isolated, lag_ms, served: served.filter(|_| !leads) })
             }
         };
         Some(Self { node: member.node, writer: member.writer, leads, position, format, release, contact, condition })
@@ -168,6 +183,8 @@ pub(super) fn announce(
     body.u8(leads.into()).i64(position).u8(setup.format).text(env!("CARGO_PKG_VERSION"));
     if let Some(contact) = &setup.contact {
         contact.encode(body.u8(condition.standing as u8).u8(condition.is_isolated.into()).i64(condition.lag_ms));
+        let Served { partitions, bytes } = condition.served.unwrap_or_default();
+        body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
 }

@@ -8,15 +8,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use super::bucket::Bucket;
+use super::bulk::PACK_BYTES;
 use super::cache::{Cache, as_usize};
 use super::directory::Directory;
 use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
+use super::view::is_segment;
 use super::writer::Queue;
 use super::{IS_SMALL, Limits, Setup};
 use crate::engine::Now;
 use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::log::Incarnations;
 use crate::store::StoreError;
 use crate::store::meta::Replica;
 use crate::store::names::META;
@@ -56,6 +59,8 @@ pub(super) struct Counters {
     pub(super) resent_groups: AtomicU64,
     /// The cached bytes after the last eviction, if it could not free enough.
     pub(super) kept_bytes: AtomicU64,
+    /// How many followed entries may have changed which segments a log has, or have truncated a file.
+    pub(super) reshapes: AtomicU64,
 }
 
 /// What a mirror can tell without I/O.
@@ -126,8 +131,14 @@ impl Mirror {
             |error| StoreError::Broken(format!("an entry of the cluster's journal cannot be applied: {error}"));
         if let Entry::Write { file, at, bytes, .. } = entry {
             let node = self.state.lock().directory.node(*file).cloned();
-            node.map_or(Ok(()), |node| node.append(&self.cache, &[IoSlice::new(bytes)], *at)).map_err(broken)?;
+            match node {
+                // It follows the piece of a bulk append, which a reader or a take-over will need.
+                Some(node) if bytes.is_empty() => self.read_ahead(&node, at.saturating_sub(PACK_BYTES)),
+                Some(node) => node.append(&self.cache, &[IoSlice::new(bytes)], *at).map_err(broken)?,
+                None => {}
+            }
         }
+        self.counters.reshapes.fetch_add(reshapes(entry).into(), Ordering::Relaxed);
         self.state.lock().apply(entry).map_err(broken)
     }
 
@@ -158,6 +169,16 @@ impl Mirror {
     /// Returns all rows as they are now.
     pub fn rows(&self) -> Result<LoadedRows, StoreError> {
         self.with_replica(Replica::load)
+    }
+
+    /// Returns the rows of topics and partitions, and the incarnations that a take-over would have.
+    pub fn logs(&self) -> Result<(LoadedRows, Incarnations), StoreError> {
+        self.with_replica(|replica| replica.logs(self.now().wall_ms))
+    }
+
+    /// That of the last leader.
+    pub fn incarnation(&self) -> Result<i32, StoreError> {
+        Ok(self.with_replica(Replica::incarnation)?.unwrap_or(0))
     }
 
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
@@ -213,6 +234,22 @@ impl Mirror {
             [misses, lost_pieces, resent_groups].map(|it| it.load(Ordering::Relaxed));
         let last_checkpoint = self.state.lock().checkpoints.last().copied();
         Counts { cache_bytes: self.cache.bytes(), misses, lost_pieces, resent_groups, last_checkpoint }
+    }
+}
+
+fn reshapes(entry: &Entry) -> bool {
+    match entry {
+        Entry::Create { path, .. } | Entry::Remove(path) => is_segment(path),
+        Entry::Rename { from, to } => is_segment(from) || is_segment(to) || !from.contains('/'),
+        Entry::Truncate { .. } => true,
+        Entry::CreateDir(_)
+        | Entry::RemoveDir(_)
+        | Entry::Write { .. }
+        | Entry::Stored { .. }
+        | Entry::Rows(_)
+        | Entry::Claim { .. }
+        | Entry::Resign
+        | Entry::Checkpoints(_) => false,
     }
 }
 

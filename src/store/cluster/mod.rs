@@ -8,7 +8,9 @@
 //! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
 //! | `format`, `manifest` | The encodings of groups and of checkpoints |
 //! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
-//! | `cache`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
+//! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
+//! | `view` | The disk on which a follower opens a log |
+//! | `bulk` | Appends and compacted files that go to the bucket, past the database |
 //! | `members` | What brokers tell each other |
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
@@ -20,6 +22,7 @@
 mod adopt;
 pub mod backend;
 mod bucket;
+mod bulk;
 mod cache;
 mod chain;
 mod checkpoint;
@@ -37,9 +40,11 @@ pub mod memory;
 mod mirror;
 mod node;
 mod packing;
+mod reading;
 mod restore;
 mod rows;
 mod spans;
+mod view;
 mod warming;
 mod writer;
 
@@ -48,6 +53,7 @@ use std::sync::Arc;
 
 pub use adopt::{Adopted, Adoption, adopt};
 pub use bucket::{Bucket, BucketUsage};
+pub use bulk::{BulkFile, PACK_BYTES, Pack};
 pub use chain::REPAIR_MS;
 pub use checkpoint::{Checkpoint, Finished};
 pub use disk::ClusterDisk;
@@ -58,6 +64,7 @@ pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
 pub use restore::{RestoreRequest, Restored, leave, restore};
 pub use rows::ClusterRows;
+pub use view::{Currency, VIEW_SETTINGS, View};
 pub use warming::Warmer;
 pub use writer::{DEPOSED, Writer, is_deposed};
 
@@ -122,6 +129,8 @@ pub struct Limits {
     /// The memory for copies of the newest groups.
     pub copies_bytes: usize,
     pub history_ms: i64,
+    /// Large appends beyond this rate go to the bucket.
+    pub database_bytes_per_second: u64,
 }
 
 #[cfg(test)]

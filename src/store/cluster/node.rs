@@ -33,6 +33,10 @@ pub(super) struct Content {
     pub(super) sent: u64,
     /// No truncation since the last cut has gone below this length, so an upload of that cut is valid up to here.
     pub(super) intact: u64,
+    /// Bytes that were read while this had another value may have been replaced.
+    pub(super) truncations: u64,
+    /// The length up to which its appends count towards the database's rate.
+    pub(super) metered: u64,
     pub(super) modified_ms: i64,
     /// A cut shares them.
     pub(super) pieces: Arc<Spans<Piece>>,
@@ -139,6 +143,7 @@ impl Content {
             Arc::make_mut(&mut self.pieces).cut(length);
         }
         self.local.cut(length);
+        self.truncations += u64::from(length < self.size);
         (self.size, self.sent, self.intact) = (self.size.min(length), self.sent.min(length), self.intact.min(length));
     }
 }

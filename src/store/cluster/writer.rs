@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::IS_SMALL;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use super::bulk::Meter;
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
 use super::members::{Condition, Description, announce, halted_advice};
@@ -88,8 +89,11 @@ pub struct Writer {
     appender: Mutex<Appender>,
     /// The connection for all calls that must not delay an append.
     pub(super) control: Mutex<Box<dyn SharedJournal>>,
-    names: Mutex<Names>,
+    names: Arc<Mutex<Names>>,
+    pub(super) meter: Mutex<Meter>,
     confirmed: AtomicI64,
+    /// The newest confirmed group that has entries.
+    filled_group: AtomicI64,
     rules_group: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
@@ -123,11 +127,11 @@ struct Names {
 }
 
 /// Keeps an object's name open, and so keeps garbage collection from it. Drop it after its `Stored` entries are queued.
-pub(super) struct OpenName<'a>(&'a Writer, pub(super) ObjectName);
+pub(super) struct OpenName(Arc<Mutex<Names>>, pub(super) ObjectName);
 
-impl Drop for OpenName<'_> {
+impl Drop for OpenName {
     fn drop(&mut self) {
-        self.0.names.lock().open.remove(&self.1);
+        self.0.lock().open.remove(&self.1);
     }
 }
 
@@ -149,7 +153,9 @@ impl Writer {
         Arc::new(Self {
             appender: Mutex::new(appender),
             control: Mutex::new((setup.connect)()),
-            names: Mutex::new(names),
+            names: Arc::new(Mutex::new(names)),
+            meter: Mutex::default(),
+            filled_group: AtomicI64::new(0),
             confirmed: AtomicI64::new(at.number),
             rules_group: AtomicI64::new(at.number),
             renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
@@ -198,6 +204,12 @@ impl Writer {
         let bytes = row.body.len() as u64;
         if !appender.chain.append(row)? {
             return Err(Unavailable("the journal does not end with this broker's last group".to_owned()));
+        }
+        if bytes >= GROUP_BYTES as u64 / 2 {
+            self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
+        }
+        if appender.confirmed.0 < appender.formed.0 {
+            self.filled_group.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
         self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
@@ -326,14 +338,14 @@ impl Writer {
         Ok(roster)
     }
 
-    pub(super) fn open_name(&self) -> OpenName<'_> {
+    pub(super) fn open_name(&self) -> OpenName {
         let mut names = self.names.lock();
         let name = names.next;
         names.next.counter += 1;
         if !is_in(Bug::NameClosedBeforeStored) {
             names.open.insert(name);
         }
-        OpenName(self, name)
+        OpenName(Arc::clone(&self.names), name)
     }
 
     /// The lowest name that is unused or open.
@@ -345,6 +357,11 @@ impl Writer {
     /// The number of the newest confirmed group.
     pub fn position(&self) -> i64 {
         self.confirmed.load(Ordering::Relaxed)
+    }
+
+    /// Whether followers can apply all confirmed entries. They need a later group to know that one is confirmed.
+    pub fn has_shown_all(&self) -> bool {
+        self.filled_group.load(Ordering::Relaxed) < self.position()
     }
 
     /// The number of the newest group that may have changed ACLs or credentials. At first that is the claim, because the

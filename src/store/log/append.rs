@@ -4,6 +4,7 @@
 use std::io::IoSlice;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use smallvec::SmallVec;
 
@@ -14,6 +15,7 @@ use crate::engine::partition::Aborted;
 use crate::engine::{Offset, batch};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
+use crate::store::disk::Way;
 use crate::store::log::segment::{Handle, LogDir, Segment, path_text};
 use crate::store::log::window::as_u64;
 use crate::store::log::{FileState, Log, LogPosition, ReadMode};
@@ -67,6 +69,7 @@ impl Log {
         let (earlier, last, epochs) = (Vec::new(), SegmentWrite::at(stats, None, 0), Vec::new());
         let mut plan = AppendPlan { earlier, last, epochs, next_offset: self.next_offset };
         self.plan(&mut plan, batches, now_ms)?;
+        self.shared.written_end.store(plan.next_offset, Ordering::Release);
         let mut created = Vec::new();
         for run in plan.earlier.iter().chain([&plan.last]) {
             if let Err(error) = self.write_run(run, batches, &mut created) {
@@ -123,9 +126,10 @@ impl Log {
         Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_position() })
     }
 
-    /// Flushes the active segment, parts of which may be durable only in the journal.
+    /// Flushes the active segment, parts of which may be durable only in the journal. A cluster's journal needs no such
+    /// help, and the flush would send it bytes that are on their way to the bucket.
     pub fn sync_active(&self) -> Result<(), StoreError> {
-        self.active.sync()
+        if self.active.disk().is_replicated() { Ok(()) } else { self.active.sync() }
     }
 
     /// Records that all jobs up to `end` are durable, in their segment or in the journal.
@@ -300,6 +304,12 @@ impl SyncJob {
     pub fn send(&self) -> bool {
         let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return false };
         file.send(self.end.pos).is_ok_and(|is_sent| is_sent)
+    }
+
+    /// Says whether the job must be [run](Self::run), without waiting.
+    pub fn way(&self) -> Way {
+        let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return Way::Flush };
+        file.way_to(self.end.pos)
     }
 
     /// The offset below which the log is durable when this job is done.

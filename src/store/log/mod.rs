@@ -13,6 +13,7 @@ mod compaction;
 mod continuity;
 mod directory;
 mod extent;
+mod follow;
 mod gaps;
 mod index_file;
 mod locate;
@@ -37,6 +38,7 @@ mod window;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 
 use parking_lot::{Mutex, RwLock};
 
@@ -98,6 +100,8 @@ struct SharedLog {
     hints: Mutex<Hints>,
     progress: Mutex<Progress>,
     gate: SwapGate,
+    /// No batch that was appended ends above this offset.
+    written_end: AtomicI64,
 }
 
 impl SharedLog {
@@ -110,6 +114,7 @@ impl SharedLog {
             hints: Mutex::default(),
             progress: Mutex::new(progress),
             gate: SwapGate::default(),
+            written_end: found.next_offset.into(),
         }))
     }
 
@@ -130,7 +135,7 @@ impl SharedLog {
 ///    Once the new log start is durable, `drop_below` and then `unlink`.
 /// 5. Compact (`compaction/swap.rs`): `apply` for each change that a [`Pass`] has prepared on another thread.
 ///
-/// A backup calls `span` and `keep_snapshots` (`span.rs`). This file has the accessors.
+/// A backup calls `span` and `keep_snapshots` (`span.rs`), and a follower only `open` and `follow` (`follow.rs`). This file has the accessors.
 pub struct Log {
     settings: SegmentSettings,
     shared: Arc<SharedLog>,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 
 use crate::engine::compaction::Progress;
+use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::partition_metadata;
 use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::segments::{FileKind, parse_file_name};
@@ -45,6 +46,13 @@ pub struct LogFacts<'a> {
     pub tail: Tail,
     /// The leader epochs that this broker has used.
     pub starts: &'a Incarnations,
+}
+
+impl<'a> LogFacts<'a> {
+    /// For a log of which nothing is known but its row.
+    pub fn after_crash(row: &PartitionRow, starts: &'a Incarnations) -> Self {
+        Self { point: row.point, log_start: row.log_start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts }
+    }
 }
 
 /// The bytes that recovery removed from the end of a log.
@@ -208,6 +216,7 @@ impl Log {
             hints: Mutex::new(Hints::default()),
             progress: Mutex::default(),
             gate: SwapGate::default(),
+            written_end: found.next_offset.into(),
         };
         Self {
             settings,

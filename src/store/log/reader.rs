@@ -103,6 +103,11 @@ impl LogReader {
         self.shared.segments().first().map_or(0, |segment| segment.base)
     }
 
+    /// The offset after the last batch that was appended, durable or not.
+    pub fn written_end(&self) -> Offset {
+        self.shared.written_end.load(std::sync::atomic::Ordering::Acquire)
+    }
+
     /// Returns where the leader epoch `requested` ends (F-752).
     pub fn epoch_end(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         self.shared.epochs.read().end_of(requested, current, end)

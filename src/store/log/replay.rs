@@ -13,7 +13,7 @@ use crate::store::disk::read_file;
 use crate::store::log::checkpoint::snapshots;
 use crate::store::log::open::LogFiles;
 use crate::store::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::store::log::window::{View, Walked, as_u64};
+use crate::store::log::window::{View, Walked, Window, as_u64};
 
 /// A visitor that rebuilds a partition's state from its log.
 pub trait Replay {
@@ -96,17 +96,24 @@ pub(super) fn visit(
         if header.last_offset() >= from {
             window.verify(pos, &header, size)?;
             epochs.record(header.leader_epoch, header.base_offset);
-            let control = match header.is_control() {
-                true => match window.view(pos, size)? {
-                    View::Bytes(bytes) => Some(bytes),
-                    View::Short | View::WouldBlock => return Err(segment.damaged(pos, "cannot be read")),
-                },
-                false => None,
-            };
-            if let Some(aborted) = visitor.batch(&header, control) {
-                segment.aborted.push(aborted);
-            }
+            replay_batch(segment, &mut window, (pos, &header, size), visitor)?;
         }
         pos = pos.saturating_add(as_u64(size));
     }
+}
+
+/// Passes the verified batch at a position to the visitor, and indexes the transaction that it aborts.
+pub(super) fn replay_batch(
+    segment: &Segment,
+    window: &mut Window,
+    (pos, header, size): (u64, &Header, usize),
+    visitor: &mut dyn Replay,
+) -> Result<(), StoreError> {
+    let control = match header.is_control().then(|| window.view(pos, size)).transpose()? {
+        Some(View::Bytes(bytes)) => Some(bytes),
+        Some(View::Short | View::WouldBlock) => return Err(segment.damaged(pos, "cannot be read")),
+        None => None,
+    };
+    visitor.batch(header, control).into_iter().for_each(|aborted| segment.aborted.push(aborted));
+    Ok(())
 }

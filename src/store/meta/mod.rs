@@ -27,7 +27,7 @@ pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
-pub use redo::changes_rules;
+pub use redo::{CatalogChange, catalog_change, changes_rules};
 pub use replica::{ClientRules, Replica, Startup, encode_commit};
 
 use std::path::Path;

@@ -225,6 +225,26 @@ pub fn changes_rules(commit: &[u8]) -> bool {
     std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.number > Statement::DropGroupConfigs as u8)
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CatalogChange {
+    None,
+    /// A recovery point or a log start.
+    Partitions,
+    /// A topic, or perhaps the epoch.
+    Topics,
+}
+
+pub fn catalog_change(commit: &[u8]) -> CatalogChange {
+    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    let change = |number: u8| match number {
+        _ if number == Statement::PutPart as u8 || number == Statement::DropPart as u8 => CatalogChange::Partitions,
+        _ if number == Statement::PutTopic as u8 || number == Statement::DropTopic as u8 => CatalogChange::Topics,
+        _ if number > Statement::DropGroupConfigs as u8 => CatalogChange::Topics,
+        _ => CatalogChange::None,
+    };
+    std::iter::from_fn(|| Encoded::take(&mut from)).map(|it| change(it.number)).fold(CatalogChange::None, Ord::max)
+}
+
 /// Returns the bytes that it has skipped.
 #[inline(always)]
 fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {

@@ -154,7 +154,7 @@ impl Replica {
         Ok((Tables { db: &self.db }.load_catalog().map_err(broken)?, self.next_starts(wall_ms)?))
     }
 
-    fn incarnation(&self) -> Result<Option<i32>, StoreError> {
+    pub fn incarnation(&self) -> Result<Option<i32>, StoreError> {
         self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional().map_err(broken)
     }
 

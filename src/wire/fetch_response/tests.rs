@@ -20,6 +20,7 @@ fn served(index: i32, records: usize, aborted: Option<Vec<(i64, i64)>>) -> Parti
         last_stable_offset: 90,
         log_start_offset: 5,
         diverging: None,
+        preferred_replica: (index == 4).then_some(2),
         aborted,
         records: Bytes::from(vec![7; records]),
     }
@@ -45,6 +46,9 @@ fn key(name: &str, version: i16) -> TopicKey {
 fn as_read(mut partition: Partition, version: i16) -> Partition {
     if version < 5 {
         partition.log_start_offset = -1;
+    }
+    if version < 11 {
+        partition.preferred_replica = None;
     }
     if version < 12 {
         partition.diverging = None;
@@ -84,6 +88,7 @@ fn the_codec_decodes_every_version() {
                     last_stable_offset: read.last_stable_offset,
                     log_start_offset: read.log_start_offset,
                     diverging: (diverging != (-1, -1)).then_some(diverging),
+                    preferred_replica: Some(read.preferred_read_replica.0).filter(|node| *node >= 0),
                     aborted: read.aborted_transactions.map(aborted),
                     records: read.records.unwrap(),
                 }

@@ -3,7 +3,7 @@
 //! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
-//! leases, warming and formats.
+//! leases, warming and formats. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod answers;
 pub mod files;
@@ -11,6 +11,7 @@ pub mod losses;
 pub mod members;
 mod moving;
 mod process;
+mod reading;
 pub mod schedule;
 
 use std::cell::RefCell;
@@ -24,7 +25,7 @@ use crate::runtime::harness::{Db, Harness};
 use crate::store::StoreError;
 use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use crate::store::cluster::{
-    Bucket, Checkpoint, Claimed, Finished, Follower, Limits, RestoreRequest, Restored, Writer, restore,
+    Bucket, Checkpoint, Claimed, Finished, Follower, Limits, Pack, RestoreRequest, Restored, Writer, restore,
 };
 use crate::store::mem_disk::MemDisk;
 pub use process::KILLED;
@@ -38,6 +39,9 @@ pub struct Rates {
     pub checkpoints: u64,
     pub evictions: u64,
     pub followers: u64,
+    /// These two are rates among the steps beside a harness.
+    pub reads: u64,
+    pub uploads: u64,
     pub database_faults: u64,
     pub bucket_faults: u64,
     /// Fail-overs that lose confirmed groups, which the leader still has.
@@ -54,7 +58,9 @@ impl Rates {
         Self {
             checkpoints: some(&[3, 10, 40]),
             evictions: some(&[5, 40]),
-            followers: some(&[10, 60]),
+            followers: some(&[3, 10, 60]),
+            reads: some(&[1, 3]),
+            uploads: some(&[1, 4]),
             database_faults: some(&[6, 40]),
             bucket_faults: some(&[10, 60]),
             lossy_fail_overs: some(&[20, 100]),
@@ -70,6 +76,8 @@ pub struct Leader {
     pub writer: Arc<Writer>,
     pub process: Process,
     pub checkpoint: Option<Checkpoint>,
+    /// The objects of appends that are being uploaded.
+    packs: Vec<Pack>,
     /// The checkpoint after which the journal is still to be trimmed, and that whose garbage is still to be collected.
     untrimmed: Option<Finished>,
     uncollected: Option<Finished>,
@@ -90,6 +98,9 @@ pub struct Cluster {
     pub journal: MemJournal,
     pub objects: MemObjects,
     pub leader: Option<Leader>,
+    pub reading: reading::Reading,
+    /// How many bytes of appends went to the bucket.
+    pub bulk_bytes: usize,
     /// The next leader dies after this many entries.
     pub next_dies_after: Option<usize>,
     /// Whether no fault strikes a cache, so that upkeep cannot end a leader.
@@ -134,10 +145,18 @@ impl Cluster {
             journal: MemJournal::default(),
             objects: MemObjects::default(),
             leader: None,
+            reading: reading::Reading::default(),
+            bulk_bytes: 0,
             next_dies_after: None,
             has_sound_caches: false,
             timing: Arc::default(),
-            limits: Limits { cache_bytes, journal_bytes: 1 << 30, copies_bytes: 100_000, history_ms },
+            limits: Limits {
+                cache_bytes,
+                journal_bytes: 1 << 30,
+                copies_bytes: 100_000,
+                history_ms,
+                database_bytes_per_second: 0,
+            },
             followers: Vec::new(),
             zombies: Vec::new(),
             successor: None,
@@ -195,7 +214,23 @@ impl Cluster {
         if let Err(error) = cluster.step() {
             harness.fail(&error.to_string());
         }
-        harness.lost_power();
+        let Rates { reads, uploads, .. } = cluster.rates;
+        if !harness.lost_power() && harness.broken.is_none() {
+            if cluster.dice.once_in(reads) {
+                cluster.step_reading(harness);
+            }
+            if cluster.dice.once_in(uploads) {
+                cluster.step_upload();
+            }
+            harness.lost_power();
+        }
+    }
+
+    /// Reads unsent appends into an object, and uploads objects in any order. A flush sends what a failed upload leaves.
+    fn step_upload(&mut self) {
+        let Self { dice, leader: Some(Leader { writer, packs, .. }), bulk_bytes, .. } = self else { return };
+        packs.extend(Pack::of(&writer.bulk_files()).into_iter().flatten());
+        *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(Pack::upload).sum::<usize>();
     }
 
     /// Runs one step of any process, or injects a fault. An error ends the leader.
@@ -400,7 +435,7 @@ impl Cluster {
     fn won(&mut self, writer: Arc<Writer>, process: Process) -> Leader {
         process.leads_as(&writer);
         let claimed_at = writer.position();
-        Leader { writer, process, checkpoint: None, untrimmed: None, uncollected: None, claimed_at }
+        Leader { writer, process, checkpoint: None, packs: Vec::new(), untrimmed: None, uncollected: None, claimed_at }
     }
 }
 

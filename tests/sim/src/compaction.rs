@@ -23,6 +23,7 @@ use crate::run::{Mode, mount};
 use crate::runtime::compaction::{Job, JobStep};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::flushes::is_journal_full;
+use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::harness::{Db, Harness, invariants};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
@@ -53,6 +54,9 @@ pub struct Totals {
     pub deliveries: u64,
     pub redeliveries: u64,
     pub letters: usize,
+    /// How many committed batches were read from followers and compared, and how many bytes went past the database.
+    pub follower_batches: usize,
+    pub bulk_bytes: usize,
     /// How often a partition went from one member of the consumer group to another.
     pub handovers: u64,
 }
@@ -94,6 +98,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         ..HarnessOptions::default()
     };
     let cluster = mode.cluster(&mut dice);
+    cluster.iter().for_each(|cluster| cluster.borrow_mut().reading.compacted = Some(check_not_aborted));
     let mut harness = Harness::on(options, cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db));
     harness.tracing = false;
     let part = harness.topic("table", 1)[0];
@@ -141,7 +146,18 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         world.collect();
         world.trouble();
     }
+    if let Some(cluster) = world.cluster.as_ref().map(|cluster| cluster.borrow()) {
+        world.totals.follower_batches += cluster.reading.compared;
+        world.totals.bulk_bytes += cluster.bulk_bytes;
+    }
     world.finish();
+}
+
+fn check_not_aborted(batch: &ReadBatch) {
+    let bytes = assemble(&batch.header, &batch.payload);
+    for record in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
+        assert_ne!(record.value, Some(ABORTED), "P3: an aborted record at {} is shown", record.offset);
+    }
 }
 
 impl World<'_> {
@@ -298,10 +314,10 @@ impl World<'_> {
         }
         let (from, mut records) = (from.max(view.log_start), Records::new());
         for batch in self.harness.committed_span(self.part, from, view.last_stable) {
+            check_not_aborted(&batch);
             let bytes = assemble(&batch.header, &batch.payload);
             let contents = Contents::of(&bytes, usize::MAX).unwrap();
             for record in contents.records().map(Result::unwrap).filter(|record| record.offset >= from) {
-                assert_ne!(record.value, Some(ABORTED), "P3: an aborted record at {} is shown", record.offset);
                 records.insert(record.offset, (record.key.unwrap().to_vec(), record.value.map(<[u8]>::to_vec)));
             }
         }

@@ -2,7 +2,8 @@
 
 use oncelog_sim::cluster::{answers, files, losses, members, schedule};
 use oncelog_sim::known_bugs::{
-    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
+    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_CAPACITY, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS,
+    OF_CLUSTER_RUNS,
 };
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
@@ -12,7 +13,7 @@ use super::{SEEN_WITHIN, fresh_skip, say};
 
 /// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
 const RARE: &[(&str, u64)] =
-    &[("trim-without-position", 836), ("trim-of-live-table", 539), ("marker-sent-before-decision", 277)];
+    &[("trim-without-position", 1709), ("trim-of-live-table", 858), ("marker-sent-before-decision", 281)];
 
 /// Returns `SIM_CLUSTER_SEEDS` seeds from `SIM_CLUSTER_FROM` on, or a few fresh ones.
 fn seeds(few: u64) -> std::ops::Range<u64> {
@@ -52,9 +53,10 @@ fn compaction_and_groups_survive_take_overs() {
         .for_each(|seed| check(seed, violation_of(None, || compaction::run(Mode::Cluster, seed, &mut totals))));
     say(&format!("cluster compaction, seeds {seeds:?}: {totals:?}"));
     assert!(
-        seeds.count() < 20 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.letters > 0,
+        seeds.clone().count() < 20 || totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.letters > 0,
         "{totals:?}"
     );
+    assert!(seeds.end - seeds.start < 20 || totals.follower_batches > 0 && totals.bulk_bytes > 0, "{totals:?}");
 }
 
 #[test]
@@ -94,7 +96,13 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 5] = [
+    let plays: [(Bugs, Play, u64); 6] = [
+        // A follower that applies an unconfirmed group may halt the cluster first. Here a consumer must show the bug.
+        (
+            &OF_CLUSTER_CAPACITY,
+            |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation.filter(|it| !it.contains("halted")),
+            SEEN_WITHIN,
+        ),
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),

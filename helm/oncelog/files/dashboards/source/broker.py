@@ -621,6 +621,29 @@ MEMBERS = [
         [("sum by (result) (rate(oncelog_cluster_follower_requests_total{@}[~]))", "{{result}}")],
         unit="reqps",
     ),
+    series(
+        "Who serves consumers",
+        "Bytes of records that each broker sends to consumers, and the part of all that followers send.",
+        [
+            ("sum by (instance) (rate(oncelog_fetched_bytes_total{@}[~]))", "{{instance}}"),
+            cluster_rate("follower_read_bytes_total", "all followers"),
+        ],
+        unit="Bps",
+    ),
+    series(
+        "Partitions read from followers",
+        "Partitions that consumers have lately read from each follower, and how many a second the leader sends there. "
+        "Redirects that go on mean that consumers cannot use a follower.",
+        [
+            ("max by (instance) (oncelog_cluster_followed_partitions{@})", "{{instance}}"),
+            cluster_rate("read_redirects_total", "redirects"),
+        ],
+    ),
+    series(
+        "Fallbacks of large appends",
+        "Times a second that large appends went back to the database, because the bucket was slow or away.",
+        [cluster_rate("bulk_fallbacks_total", "fallbacks")],
+    ),
 ]
 
 CHECKPOINT_AGE = f"max(time() - ({of_leader('checkpoint_timestamp_seconds')} > 0))"
@@ -711,6 +734,7 @@ BACK_ENDS = [
         [
             cluster_rate("group_bytes_sum", "to the database"),
             cluster_rate("uploaded_bytes_total", "to the bucket"),
+            cluster_rate("bulk_bytes_total", "of those, appends past the database"),
             cluster_rate("downloaded_bytes_total", "from the bucket"),
         ],
         unit="Bps",

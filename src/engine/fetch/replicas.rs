@@ -1,0 +1,93 @@
+//! Fetch from followers (KIP-392): which broker should serve a consumer, and what a follower may tell it.
+
+use crate::engine::{PartitionId, Refusal};
+use crate::known_bugs::{Bug, is_in};
+
+/// The first version of Fetch with a rack and a preferred replica.
+pub const REPLICA_VERSION: i16 = 11;
+/// A follower that is further behind gets no new consumers.
+pub const MAX_LAG_MS: i64 = 1_000;
+/// How long the leader serves a connection that has come back.
+const SPARED_MS: i64 = 2_000;
+
+/// A broker that can serve the consumer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Replica<'a> {
+    pub node: i32,
+    pub rack: Option<&'a str>,
+}
+
+/// Returns the nodes among which a consumer's partitions are divided: those in its rack, or else all if reads are spread.
+pub fn candidates(replicas: &[Replica<'_>], rack: &str, spreads: bool) -> Vec<i32> {
+    let is_near = |replica: &Replica<'_>| !rack.is_empty() && replica.rack == Some(rack);
+    let takes_all = spreads && !replicas.iter().any(is_near);
+    replicas.iter().filter(|replica| takes_all || is_near(replica)).map(|replica| replica.node).collect()
+}
+
+/// All consumers of a partition get the same node, so that only one cache needs its old records.
+pub fn chosen(candidates: &[i32], part: PartitionId) -> Option<i32> {
+    let at = part.0.checked_rem_euclid(i64::try_from(candidates.len()).ok()?)?;
+    candidates.get(usize::try_from(at).ok()?).copied()
+}
+
+/// The partitions that the leader has sent one connection away for. A consumer that asks for one again cannot use the
+/// follower or ignores the advice, so it is served for a while. Partitions may share a bit, which only delays a redirect.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct SentAway {
+    bits: u128,
+    spared_until_mono_ms: Option<i64>,
+}
+
+impl SentAway {
+    /// Returns whether the partitions of one request that belong on followers are sent there.
+    pub fn redirects(&mut self, parts: impl Iterator<Item = PartitionId>, mono_ms: i64) -> bool {
+        let bit = |part: PartitionId| 1_u128.rotate_left(u32::try_from(part.0.rem_euclid(128)).unwrap_or(0));
+        let bits = parts.map(bit).fold(0, |all, one| all | one);
+        if self.bits & bits != 0 {
+            *self = Self { bits: self.bits & !bits, spared_until_mono_ms: Some(mono_ms.saturating_add(SPARED_MS)) };
+        }
+        let redirects = self.spared_until_mono_ms.is_none_or(|until| until <= mono_ms);
+        self.bits |= if redirects { bits } else { 0 };
+        redirects
+    }
+}
+
+/// A follower's logs and topics may be behind, so it leaves every verdict on a position or a partition to the leader.
+pub fn refusal_on_follower(refusal: Refusal) -> Refusal {
+    let own = [Refusal::TopicAuthorizationFailed, Refusal::InvalidRequest];
+    let is_own = own.contains(&refusal) || refusal == Refusal::OffsetOutOfRange && is_in(Bug::FollowerSaysOutOfRange);
+    if is_own { refusal } else { Refusal::NotLeaderOrFollower }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PartitionId, Replica, SentAway, candidates, chosen};
+
+    #[test]
+    fn a_rack_goes_before_spreading() {
+        let all =
+            [(1, Some("a")), (2, Some("b")), (3, Some("b")), (4, None)].map(|(node, rack)| Replica { node, rack });
+        for (rack, spreads, expected) in [
+            ("", false, &[][..]),
+            ("c", false, &[]),
+            ("a", true, &[1]),
+            ("b", false, &[2, 3]),
+            ("", true, &[1, 2, 3, 4]),
+            ("c", true, &[1, 2, 3, 4]),
+        ] {
+            assert_eq!(candidates(&all, rack, spreads), expected, "{rack:?} {spreads}");
+        }
+        assert_eq!([7, 8, 9].map(|part| chosen(&[2, 3], PartitionId(part))), [Some(3), Some(2), Some(3)]);
+        assert_eq!(chosen(&[], PartitionId(1)), None);
+    }
+
+    #[test]
+    fn a_consumer_that_comes_back_is_served_for_a_while() {
+        let mut sent = SentAway::default();
+        for (mono_ms, part, redirects) in
+            [(0, 1, true), (1, 2, true), (60_000, 1, false), (61_000, 3, false), (62_000, 1, true), (62_001, 2, false)]
+        {
+            assert_eq!(sent.redirects([PartitionId(part)].into_iter(), mono_ms), redirects, "at {mono_ms} ms");
+        }
+    }
+}

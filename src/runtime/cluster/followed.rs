@@ -1,0 +1,70 @@
+//! The logs that a follower serves to consumers, as its Fetch requests see them. `log_follower.rs` fills them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::engine::catalog::Catalog;
+use crate::engine::{PartitionId, SortedMap};
+use crate::runtime::partition::published::{Availability, Published, SharedPartition};
+use crate::store::cluster::members::Served;
+
+/// It has an entry for no more than every partition.
+#[derive(Default)]
+pub struct FollowedLogs {
+    pub(super) state: Mutex<State>,
+    served_bytes: AtomicU64,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) catalog: Arc<Catalog>,
+    pub(super) incarnation: i32,
+    pub(super) wanted: SortedMap<PartitionId, Wanted>,
+}
+
+pub(super) struct Wanted {
+    pub(super) shared: Arc<SharedPartition>,
+    /// Whether a consumer has asked for it since idle logs were last closed.
+    pub(super) is_used: bool,
+}
+
+impl State {
+    pub(super) fn leader_epoch(&self, part: PartitionId) -> Option<i32> {
+        Some(self.catalog.part(part)?.0.leader_epoch(self.incarnation))
+    }
+
+    /// Fails the reads in progress, and the next consumer has the log opened again.
+    pub(super) fn void(&mut self, part: PartitionId) {
+        self.wanted
+            .remove(&part)
+            .into_iter()
+            .for_each(|it| it.shared.publish(Published::unavailable(Availability::Gone)));
+    }
+}
+
+impl FollowedLogs {
+    pub fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(&self.state.lock().catalog)
+    }
+
+    /// Returns a partition, and has its log opened if it is not. Returns `None` if the follower does not know it.
+    pub fn want(&self, part: PartitionId) -> Option<Arc<SharedPartition>> {
+        let mut state = self.state.lock();
+        let leader_epoch = state.leader_epoch(part)?;
+        let unopened = || Wanted { shared: Arc::new(SharedPartition::unloaded(leader_epoch)), is_used: true };
+        let wanted = state.wanted.entry(part).or_insert_with(unopened);
+        wanted.is_used = true;
+        Some(Arc::clone(&wanted.shared))
+    }
+
+    pub fn count_served(&self, bytes: u64) {
+        self.served_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub fn served(&self) -> Served {
+        let partitions = u32::try_from(self.state.lock().wanted.len()).unwrap_or(u32::MAX);
+        Served { partitions, bytes: self.served_bytes.load(Ordering::Relaxed) }
+    }
+}

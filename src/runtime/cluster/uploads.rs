@@ -1,0 +1,133 @@
+//! Gathers the large appends that go to the bucket into objects, and gives up on those that take too long.
+//!
+//! Each offer comes with a token, which is handed back exactly once. Its owner then asks the file again what it needs.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+
+use crate::clock::Clock;
+use crate::engine::SortedMap;
+use crate::metrics::Metrics;
+use crate::store::cluster::{BulkFile, PACK_BYTES, Pack};
+
+/// Each holds an object of up to 4 MiB in memory.
+pub const UPLOADS_AT_ONCE: usize = 8;
+/// An object that is not full starts after this time.
+const LINGER_MS: i64 = 50;
+/// An append that is not uploaded by then goes through the database.
+const PATIENCE_MS: i64 = 3_000;
+/// After that, or after a failed upload, all appends do for this long.
+const REST_MS: i64 = 10_000;
+/// Files grow without notice, so the waiting ones are measured again after this time.
+const RECHECK: Duration = Duration::from_millis(2);
+const IDLE: Duration = Duration::from_secs(1);
+
+/// It holds no more than one offer for each partition.
+pub struct Uploads<T> {
+    state: Mutex<State<T>>,
+    offered: Condvar,
+    /// Held by the one thread that waits for the next object.
+    taking: Mutex<()>,
+}
+
+struct State<T> {
+    /// With the time of each offer.
+    waiting: VecDeque<(BulkFile, T, i64)>,
+    /// The tokens of each running upload, with the time of its first offer.
+    running: SortedMap<u64, (Vec<T>, i64)>,
+    started: u64,
+    rests_until_mono_ms: i64,
+}
+
+impl<T> Default for Uploads<T> {
+    fn default() -> Self {
+        let state =
+            State { waiting: VecDeque::new(), running: SortedMap::new(), started: 0, rests_until_mono_ms: i64::MIN };
+        Self { state: Mutex::new(state), offered: Condvar::new(), taking: Mutex::new(()) }
+    }
+}
+
+impl<T> State<T> {
+    /// Returns the files of the next object if it is due, and its number.
+    fn take(&mut self, mono_ms: i64) -> Option<(u64, Vec<BulkFile>)> {
+        let (since_ms, mut bytes) = (self.waiting.front()?.2, 0);
+        let fills = |(file, ..): &(BulkFile, T, i64)| {
+            bytes += file.unsent_bytes();
+            bytes >= PACK_BYTES
+        };
+        let count = self.waiting.iter().position(fills).map(|last| last + 1);
+        let count = count.or_else(|| (mono_ms >= since_ms + LINGER_MS).then_some(self.waiting.len()))?;
+        let (files, tokens) = self.waiting.drain(..count).map(|(file, token, _)| (file, token)).unzip();
+        self.started += 1;
+        self.running.insert(self.started, (tokens, since_ms));
+        Some((self.started, files))
+    }
+
+    /// Returns the tokens that wait.
+    fn rest(&mut self, why: &str, mono_ms: i64, metrics: &Metrics) -> Vec<T> {
+        if std::mem::replace(&mut self.rests_until_mono_ms, mono_ms + REST_MS) <= mono_ms {
+            metrics.bulk_fell_back();
+            tracing::warn!(why, "large appends go through the database for {} s", REST_MS / 1_000);
+        }
+        self.waiting.drain(..).map(|(_, token, _)| token).collect()
+    }
+}
+
+impl<T> Uploads<T> {
+    /// Gives the token back at once if the bucket has failed lately.
+    pub fn offer(&self, file: BulkFile, token: T, mono_ms: i64) -> Option<T> {
+        let mut state = self.state.lock();
+        if mono_ms < state.rests_until_mono_ms {
+            return Some(token);
+        }
+        state.waiting.push_back((file, token, mono_ms));
+        self.offered.notify_one();
+        None
+    }
+
+    /// Uploads the next object, and returns the tokens that are done. It returns none after a second without an offer.
+    pub fn upload_next(&self, clock: &Clock, metrics: &Metrics) -> Vec<T> {
+        let Some((number, files)) = self.await_object(clock) else { return Vec::new() };
+        let uploaded = Pack::of(&files).and_then(|pack| pack.map_or(Ok(0), Pack::upload));
+        let mut state = self.state.lock();
+        let mut tokens = state.running.remove(&number).map(|(tokens, _)| tokens).unwrap_or_default();
+        match uploaded {
+            Ok(bytes) => metrics.bulk_uploaded(bytes),
+            Err(error) => tokens.extend(state.rest(&error.to_string(), clock.mono_ms(), metrics)),
+        }
+        tokens
+    }
+
+    fn await_object(&self, clock: &Clock) -> Option<(u64, Vec<BulkFile>)> {
+        let _taking = self.taking.try_lock_for(IDLE)?;
+        let mut state = self.state.lock();
+        if state.waiting.is_empty() {
+            self.offered.wait_for(&mut state, IDLE);
+        }
+        // The waits are counted too, because a test's clock may stand still.
+        let mut waited_ms = 0;
+        while !state.waiting.is_empty() {
+            if let Some(object) = state.take(if waited_ms < LINGER_MS { clock.mono_ms() } else { i64::MAX }) {
+                return Some(object);
+            }
+            let is_timed_out = self.offered.wait_for(&mut state, RECHECK).timed_out();
+            waited_ms += if is_timed_out { i64::try_from(RECHECK.as_millis()).unwrap_or(LINGER_MS) } else { 0 };
+        }
+        None
+    }
+
+    /// Returns the tokens that have waited too long. Their uploads go on, and do no harm if they succeed.
+    pub fn give_up_late(&self, mono_ms: i64, metrics: &Metrics) -> Vec<T> {
+        let mut state = self.state.lock();
+        let oldest = state.running.values().next().map(|(_, since_ms)| *since_ms);
+        if oldest.or(state.waiting.front().map(|offer| offer.2)).is_none_or(|since_ms| mono_ms < since_ms + PATIENCE_MS)
+        {
+            return Vec::new();
+        }
+        let mut tokens = state.rest("the bucket is slow", mono_ms, metrics);
+        tokens.extend(std::mem::take(&mut state.running).into_iter().flat_map(|(_, (tokens, _))| tokens));
+        tokens
+    }
+}

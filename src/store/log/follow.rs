@@ -1,0 +1,39 @@
+//! Lets a follower's log take in the batches that the leader has appended to its last segment.
+
+use std::sync::Arc;
+
+use crate::engine::log::scan::{Expected, Flaw};
+use crate::store::StoreError;
+use crate::store::log::Log;
+use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
+use crate::store::log::replay::{Replay, replay_batch};
+use crate::store::log::segment::{WALK_BYTES, path_text};
+use crate::store::log::window::{Window, as_u64};
+
+impl Log {
+    /// Verifies and indexes the whole batches that the file has beyond the log's end, and passes them to `visitor`. The log
+    /// must have been opened as after a crash. After an error it has all batches before that, and the call can be repeated.
+    pub fn follow(&mut self, visitor: &mut dyn Replay) -> Result<(), StoreError> {
+        let segment = Arc::clone(&self.active);
+        let (file, stats) = (segment.file()?, self.stats.ok_or_else(|| segment.damaged(0, "it was not scanned"))?);
+        let size = file.size().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
+        let expected = Expected { next_offset: self.next_offset, leader_epoch: self.leader_epoch().unwrap_or(0) };
+        let mut at = ScanCursor { pos: segment.bytes(), expected, stats };
+        let mut window = Window::new(file, segment.path(), size, WALK_BYTES);
+        while at.pos < size {
+            let (header, bytes) = match verify_batch(&mut window, at.pos, Some(at.expected))? {
+                Ok(found) => found,
+                Err(Flaw::ShortHeader | Flaw::ShortBatch) => break,
+                Err(flaw) => return Err(segment.damaged(at.pos, &format!("{flaw:?}"))),
+            };
+            replay_batch(&segment, &mut window, (at.pos, &header, bytes), visitor)?;
+            self.shared.epochs.write().record(header.leader_epoch, header.base_offset);
+            index_batch(&segment, &mut at, &header, bytes, &self.settings);
+            segment.set_largest(at.stats.largest);
+            segment.set_bytes(at.pos);
+            (self.stats, self.next_offset) = (Some(at.stats), at.expected.next_offset);
+            self.unverified_bytes = self.unverified_bytes.saturating_add(as_u64(bytes));
+        }
+        Ok(())
+    }
+}

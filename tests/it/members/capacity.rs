@@ -1,0 +1,173 @@
+//! Consumers that read from followers, and large appends that go to the bucket.
+
+use std::sync::Arc;
+use std::sync::mpsc::channel;
+
+use kafka_protocol::messages::{FetchRequest, FetchResponse};
+use oncelog::config::{DeclaredAcl, Reads};
+use oncelog_test_support::child::eventually;
+use parking_lot::Mutex;
+
+use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, leader, metric};
+use crate::broker::TestBroker;
+use crate::raw::batch::Batch;
+use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
+use crate::raw::data::{Fetched, Isolation, fetch_request};
+use crate::raw::{Client, text};
+
+fn in_rack(rack: &str, topic: &str, offset: i64, isolation: Isolation) -> FetchRequest {
+    fetch_request(topic, 0, offset, isolation).with_rack_id(text(rack))
+}
+
+fn preferred(answer: &FetchResponse) -> i32 {
+    answer.responses[0].partitions[0].preferred_read_replica.0
+}
+
+/// Waits until the follower gives the same answer as the leader, and returns that.
+fn same_answer(leader: &TestBroker, follower: &Follower, offset: i64, isolation: Isolation) -> Fetched {
+    let ask = |mut client: Client, rack| client.call(12, &in_rack(rack, "t", offset, isolation));
+    eventually("the leader's answer from the follower", || {
+        let (own, followers) = (ask(leader.connect(), ""), ask(Client::connect(follower.kafka), "r2"));
+        (own == followers).then(|| Fetched::of(&own))
+    })
+}
+
+fn large(name: &str) -> Batch {
+    Batch::plain(1).values(&name.repeat(200_000), 1)
+}
+
+#[test]
+fn the_leader_names_a_follower_by_rack_or_partition_and_serves_a_consumer_that_comes_back() {
+    for (reads, without_rack) in [(Reads::Rack, [-1, -1, -1]), (Reads::Spread, [-1, 2, 3])] {
+        let leader = leader(|config| config.cluster.reads = reads);
+        let _followers = [2, 3].map(|node_id| follower(&leader, node_id));
+        let mut client = leader.connect();
+        assert_eq!(client.create_topic("t", 3), 0);
+        assert_eq!(client.produce("t", 0, None, &Batch::plain(2)).code, 0);
+        let named = |part| preferred(&leader.connect().call(12, &fetch_request("t", part, 0, ReadCommitted)));
+        let mut nodes = [0, 1, 2].map(named);
+        nodes.sort_unstable();
+        assert_eq!(nodes, without_rack, "{reads:?}");
+
+        let mut ask = |version, offset| {
+            let answer =
+                client.call(version, &in_rack(if version < 11 { "" } else { "r3" }, "t", offset, ReadCommitted));
+            (Fetched::of(&answer).code, preferred(&answer), Fetched::of(&answer).batches().len())
+        };
+        assert_eq!(ask(10, 0), (0, -1, 1), "an old version cannot be sent away");
+        assert_eq!(ask(12, 3), (1, -1, 0), "only the leader says that an offset is out of range");
+        assert_eq!([ask(12, 0), ask(12, 0)], [(0, 3, 0), (0, -1, 1)]);
+    }
+}
+
+#[test]
+fn a_follower_answers_as_the_leader_through_transactions_rolls_and_deletions() {
+    let leader = leader(|_| {});
+    let follower = follower(&leader, 2);
+    let (mut client, mut reader) = (leader.connect(), Client::connect(follower.kafka));
+    assert_eq!(client.create_topic_with("t", 1, &[("segment.bytes", "1048576")]), 0);
+    for round in 0..8 {
+        let owner = client.owner("x");
+        assert_eq!(client.add_partitions("x", owner, &[("t", 0)]), [0]);
+        let batch = Batch::transactional(owner, 0, 1).values(&"v".repeat(300_000), 1);
+        let first = client.produce("t", 0, Some("x"), &batch).base_offset;
+        let open = same_answer(&leader, &follower, first, ReadCommitted);
+        assert_eq!((open.last_stable, open.high_watermark, open.batches().len()), (first, first + 1, 0));
+        assert_eq!(same_answer(&leader, &follower, first, ReadUncommitted).batches().len(), 1);
+        client.end_txn_surely("x", owner, round % 2 == 0);
+        assert_eq!(same_answer(&leader, &follower, first, ReadCommitted).shown(ReadCommitted).len(), 1 - round % 2);
+    }
+    assert_eq!(client.delete_records(2, "t", 0, 10), (0, 10));
+    assert_eq!(same_answer(&leader, &follower, 10, ReadCommitted).log_start, 10);
+    for (topic, offset) in [("t", 9), ("t", 17), ("none", 0)] {
+        let answer = Fetched::of(&reader.call(12, &in_rack("r2", topic, offset, ReadCommitted)));
+        assert_eq!(answer.code, NOT_LEADER, "{topic} at {offset}");
+    }
+    eventually("the metric", || {
+        (metric(follower.admin, "oncelog_cluster_follower_read_bytes_total") > 2e6).then_some(())
+    });
+    eventually("the console", || {
+        (leader.get("broker")["storage"]["cluster"]["members"][1]["read_partitions"] == 1).then_some(())
+    });
+
+    crate::commands::told(&leader, "topic delete t");
+    assert_eq!(client.create_topic("t", 1), 0);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values("new", 1)).code, 0);
+    assert_eq!(same_answer(&leader, &follower, 0, ReadCommitted).shown(ReadCommitted), [(0, "new-0".to_owned())]);
+}
+
+#[test]
+fn a_follower_applies_the_acls() {
+    let leader = leader(|config| {
+        config.acl.enabled = true;
+        config.acls = DeclaredAcl::read_all(
+            "allow User:ANONYMOUS Create,Write,Read topic t; allow User:ANONYMOUS Create,Write topic secret",
+        )
+        .unwrap();
+    });
+    let follower = follower(&leader, 2);
+    for topic in ["t", "secret"] {
+        assert_eq!(leader.connect().create_topic(topic, 1), 0);
+        assert_eq!(leader.connect().produce(topic, 0, None, &Batch::plain(1)).code, 0);
+    }
+    assert_eq!(same_answer(&leader, &follower, 0, ReadCommitted).batches().len(), 1);
+    let denied = Client::connect(follower.kafka).call(12, &in_rack("r2", "secret", 0, ReadCommitted));
+    assert_eq!(Fetched::of(&denied).code, TOPIC_AUTHORIZATION_FAILED);
+}
+
+#[test]
+fn large_appends_pass_the_database_and_survive_a_take_over() {
+    let mut leader = leader(|config| (config.cluster.database_bytes_per_second, config.cluster.lease_ms) = (0, 2_000));
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let counts = |leader: &TestBroker| {
+        let names = ["bulk_bytes_total", "group_bytes_sum", "bulk_fallbacks_total"];
+        names.map(|name| metric(leader.admin(), &format!("oncelog_cluster_{name}")))
+    };
+    for name in ["a", "b", "c"] {
+        assert_eq!(client.produce("t", 0, None, &large(name)).code, 0);
+    }
+    let [bulk, database, fallbacks] = eventually("the count", || Some(counts(&leader)).filter(|it| it[0] > 6e5));
+    assert!(bulk < 7e5 && database < 1e5 && fallbacks == 0.0, "{bulk} {database} {fallbacks}");
+
+    leader.back_ends.objects.set_away(true);
+    assert_eq!(client.produce("t", 0, None, &large("d")).code, 0);
+    let [_, database, fallbacks] = counts(&leader);
+    assert!(database > 2e5 && fallbacks == 1.0, "{database} {fallbacks}");
+    leader.back_ends.objects.set_away(false);
+    leader.crash();
+    leader.start_again(|_| {});
+    let values = leader.connect().read_all("t", 0, ReadCommitted);
+    assert_eq!(
+        Vec::from_iter(values.iter().map(|value| (&value[..1], value.len()))),
+        ["a", "b", "c", "d"].map(|it| (it, 200_002))
+    );
+}
+
+#[test]
+fn an_upload_that_hangs_delays_no_other_partition_and_falls_back() {
+    let leader = leader(|config| {
+        (config.cluster.database_bytes_per_second, config.cluster.checkpoint_interval_ms) = (0, 3_600_000)
+    });
+    let follower = follower(&leader, 2);
+    let (mut client, mut writer) = (leader.connect(), leader.connect());
+    assert_eq!([client.create_topic("t", 1), client.create_topic("small", 1)], [0, 0]);
+    assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);
+    let ((begun, has_begun), (release, released)) = (channel(), channel::<()>());
+    let released = Mutex::new(released);
+    leader.back_ends.objects.before_put(Some(Arc::new(move |_| _ = (begun.send(()), released.lock().recv()))));
+    std::thread::scope(|scope| {
+        let hanging = scope.spawn(|| writer.produce("t", 0, None, &large("b")).code);
+        has_begun.recv().unwrap();
+        let owner = client.owner("x");
+        assert_eq!(client.add_partitions("x", owner, &[("small", 0)]), [0]);
+        assert_eq!(client.produce("small", 0, Some("x"), &Batch::transactional(owner, 0, 1)).code, 0);
+        client.end_txn_surely("x", owner, true);
+        assert_eq!(hanging.join().unwrap(), 0);
+    });
+    assert_eq!(metric(leader.admin(), "oncelog_cluster_bulk_fallbacks_total"), 1.0);
+    drop(release);
+    eventually("the late upload", || (metric(leader.admin(), "oncelog_cluster_bulk_bytes_total") > 4e5).then_some(()));
+    assert_eq!(client.produce("t", 0, None, &large("c")).code, 0);
+    assert_eq!(same_answer(&leader, &follower, 0, ReadCommitted).batches().len(), 3);
+}

@@ -1,0 +1,165 @@
+//! Consumers on followers. What one gets is kept until a leader has published it, and must then be what that leader gives.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::Cluster;
+use crate::engine::fetch::replicas::refusal_on_follower;
+use crate::engine::fetch::{FetchPosition, check_position};
+use crate::engine::{Offset, PartitionId, Refusal};
+use crate::runtime::cluster::{LogFollower, Membership, Opened, Opening};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
+use crate::runtime::partition::published::{Availability, Published, SharedPartition};
+use crate::runtime::readable::bounds;
+use crate::store::StoreError;
+use crate::store::log::ReadMode;
+
+/// How many offsets one read covers at most.
+const SPAN: i64 = 60;
+
+struct Reader {
+    membership: Arc<Membership>,
+    logs: LogFollower,
+    openings: Vec<Opening>,
+    opened: Vec<Opened>,
+}
+
+/// One Fetch under both isolation levels.
+struct Served {
+    part: PartitionId,
+    view: Published,
+    from: Offset,
+    end: Offset,
+    stable_end: Offset,
+    all: Vec<ReadBatch>,
+    committed: Vec<ReadBatch>,
+    /// The process that led then.
+    leader: i64,
+}
+
+#[derive(Default)]
+pub struct Reading {
+    /// By the writer number of their follower.
+    readers: BTreeMap<i64, Reader>,
+    unchecked: Vec<Served>,
+    /// Set if the leader may have removed records that a follower still has. Then this checks each committed batch.
+    pub compacted: Option<fn(&ReadBatch)>,
+    /// How many committed batches were compared.
+    pub compared: usize,
+}
+
+impl Cluster {
+    /// Lets one follower poll, open and follow logs, and serve a consumer.
+    pub(super) fn step_reading(&mut self, harness: &Harness) {
+        let members: Vec<i64> = self.followers.iter().map(|(follower, _)| follower.mirror().member().1).collect();
+        self.reading.readers.retain(|writer, _| members.contains(writer));
+        let leader = self.leader().writer.mirror().member().1;
+        self.reading.check(harness, leader);
+        let parts: Vec<PartitionId> = harness.parts.keys().copied().collect();
+        if members.is_empty() || parts.is_empty() {
+            return;
+        }
+        let (chosen, part, membership) = (self.dice.index(members.len()), self.dice.pick(&parts), self.membership());
+        let new = || Reader {
+            logs: LogFollower::new(Arc::clone(&membership)),
+            membership,
+            openings: Vec::new(),
+            opened: Vec::new(),
+        };
+        let Reader { membership, logs, openings, opened } =
+            self.reading.readers.entry(members[chosen]).or_insert_with(new);
+        membership.logs.want(part);
+        let follower = &mut self.followers[chosen].0;
+        if !follower.is_claiming() && self.dice.once_in(2) && super::unless_behind(follower.poll()).is_none() {
+            self.followers.remove(chosen);
+            return;
+        }
+        openings.extend(logs.step(follower, harness.now).expect("a follower reads its catalog"));
+        opened.extend(openings.extract_if(.., |_| !self.dice.once_in(4)).map(Opening::run));
+        opened.extract_if(.., |_| !self.dice.once_in(4)).for_each(|opened| logs.finish(opened, harness.now));
+        let Some(shared) = membership.logs.want(part).filter(|it| it.published().availability == Availability::Open)
+        else {
+            return;
+        };
+        check_position_of_leader(&shared, harness.published(part));
+        let Published { log_start, high_watermark, .. } = shared.published();
+        let back = if self.dice.once_in(3) { high_watermark - log_start } else { SPAN / 2 };
+        let from = (high_watermark - self.dice.ms(back + 1)).max(log_start);
+        // A bucket or a cache that fails costs the consumer a request.
+        self.reading.unchecked.extend(serve(&shared, part, from, leader).into_iter().flatten());
+    }
+}
+
+/// A consumer that has read everything on the leader must not lose its position on a follower.
+fn check_position_of_leader(follower: &SharedPartition, leader: Published) {
+    let position = FetchPosition { offset: leader.high_watermark, leader_epoch: -1, last_epoch: -1 };
+    let checked =
+        check_position(&position, &bounds(&follower.published()).unwrap(), follower.leader_epoch, |_| (-1, -1));
+    let is_refused = checked.map_err(refusal_on_follower) == Err(Refusal::OffsetOutOfRange);
+    assert!(
+        leader.availability != Availability::Open || !is_refused,
+        "a follower calls offset {} out of range",
+        position.offset
+    );
+}
+
+fn serve(shared: &SharedPartition, part: PartitionId, from: Offset, leader: i64) -> Result<Option<Served>, StoreError> {
+    let (reader, view) = (shared.reader().expect("a reader"), shared.published());
+    let mut all = try_read_span(&reader, from, view.high_watermark)?;
+    all.retain(|batch| batch.header.base_offset < from + SPAN);
+    let Some(end) = all.last().map(|last| last.header.next_offset()) else { return Ok(None) };
+    let stable_end = end.min(view.last_stable);
+    let stable = all.iter().filter(|batch| batch.header.next_offset() <= stable_end).cloned().collect();
+    let aborted = reader.aborted(from, stable_end.max(from), ReadMode::Block)?.expect("it blocks");
+    Ok(Some(Served { part, view, from, end, stable_end, all, committed: committed_of(stable, aborted), leader }))
+}
+
+impl Reading {
+    fn check(&mut self, harness: &Harness, leader: i64) {
+        for served in std::mem::take(&mut self.unchecked).into_iter().filter(|it| harness.parts.contains_key(&it.part))
+        {
+            let (view, then) = (harness.published(served.part), served.view);
+            let is_open = view.availability == Availability::Open;
+            if is_open && view.high_watermark >= then.high_watermark && view.last_stable >= then.last_stable {
+                self.compare(harness, &served, view);
+            } else {
+                assert!(
+                    !is_open || leader == served.leader,
+                    "a take-over has lost what a follower served: {then:?}, {view:?}"
+                );
+                self.unchecked.push(served);
+            }
+        }
+    }
+
+    fn compare(&mut self, harness: &Harness, served: &Served, view: Published) {
+        let Served { part, from, end, stable_end, all, committed, .. } = served;
+        let from = view.log_start.max(*from);
+        let own = [
+            harness.read_span(*part, from, view.high_watermark),
+            harness.committed_span(*part, from, from.max(view.last_stable)),
+        ];
+        for (mut leaders, (followers, end)) in own.into_iter().zip([(all, end), (committed, stable_end)]) {
+            leaders.retain(|batch| batch.header.base_offset < *end);
+            let mut followers = followers.iter().filter(|batch| batch.header.next_offset() > from);
+            if self.compacted.is_none() {
+                assert_eq!(
+                    leaders.iter().collect::<Vec<_>>(),
+                    followers.collect::<Vec<_>>(),
+                    "a follower differs in {part:?}"
+                );
+                continue;
+            }
+            for batch in leaders.iter().filter(|batch| batch.header.count > 0) {
+                let offset = batch.header.base_offset;
+                assert!(
+                    followers.any(|it| it.header.base_offset == offset),
+                    "a follower lacks offset {offset} of {part:?}"
+                );
+            }
+        }
+        self.compacted.iter().for_each(|check| committed.iter().for_each(check));
+        self.compared += committed.len();
+    }
+}
