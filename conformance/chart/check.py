@@ -598,7 +598,7 @@ def racks(chart: helm.Chart) -> None:
         ({"rackLabel": "row"}, {}, label("row")),
         ({"rack": "east"}, {}, ["east"]),
         ({"rackLabel": ""}, {}, []),
-        ({}, {"rack": "west"}, []),
+        ({}, {"rack": "west"}, ["west"]),
     ]
     for values, settings, expected in cases:
         given: dict[str, Any] = three()

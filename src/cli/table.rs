@@ -1,5 +1,7 @@
 //! Formats command output as tables or JSON.
 
+use std::io::Write;
+
 use serde::Serialize;
 
 /// Escapes control characters. Clients choose ids, so an id could contain terminal escape sequences.
@@ -72,6 +74,11 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
     text
 }
 
+/// Tells the user something on standard error. A closed one must not stop the command.
+pub(super) fn warn(sentence: &str) {
+    drop(writeln!(std::io::stderr(), "oncelog: {}", sentence.replace(char::is_control, " ")));
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -97,10 +104,4 @@ mod tests {
         let long = [vec!["x".repeat(100_000), "y".repeat(100_000)]];
         assert_eq!(table(&long).chars().count(), CELL_CHARS + 1 + 2 + 100_000 + 1);
     }
-}
-
-/// Tells the user something on standard error. A closed one must not stop the command.
-pub(super) fn warn(sentence: &str) {
-    use std::io::Write;
-    drop(writeln!(std::io::stderr(), "oncelog: {}", sentence.replace(char::is_control, " ")));
 }

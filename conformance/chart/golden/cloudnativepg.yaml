@@ -388,6 +388,10 @@ spec:
           value: standby
         - name: ONCELOG_CLUSTER__NODE_ID
           value: ordinal
+        - name: ONCELOG_CLUSTER__RACK
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
         - name: AWS_ACCESS_KEY_ID
           valueFrom:
             secretKeyRef:

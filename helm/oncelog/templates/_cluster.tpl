@@ -96,9 +96,15 @@ secrets:
   {{- end }}
 env:
   {{- $rackLabel := dig "rackLabel" "topology.kubernetes.io/zone" $given }}
-  {{- if $given.rack }}
+  {{- $hasRack := $config.rack }}
+  {{- range .Values.extraEnv }}
+    {{- $hasRack = or $hasRack (regexMatch "(CLUSTER__|BROKER_)RACK$" .name) }}
+  {{- end }}
+  {{- if and $given.rack $hasRack }}
+    {{- fail "cluster.rack would compete with the rack in config.cluster or extraEnv: remove one of them" }}
+  {{- else if $given.rack }}
   - {name: ONCELOG_CLUSTER__RACK, value: {{ quote $given.rack }}}
-  {{- else if and $rackLabel (include "oncelog.several" .) (not $config.rack) }}
+  {{- else if and $rackLabel (include "oncelog.several" .) (not $hasRack) (not .Values.extraEnvFrom) }}
   # The broker ignores the empty value that a missing label gives.
   - {name: ONCELOG_CLUSTER__RACK, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $rackLabel | quote }}}}}
   {{- end }}

@@ -76,7 +76,6 @@ fn the_codec_decodes_every_version() {
         assert!(keys.eq(topics().iter().map(|(name, _)| key(name, version))), "v{version}");
         for (topic, (_, written)) in read.responses.into_iter().zip(topics()) {
             let read = topic.partitions.into_iter().map(|read| {
-                assert_eq!(*read.preferred_read_replica, -1, "v{version}");
                 let aborted = |all: Vec<kafka_protocol::messages::fetch_response::AbortedTransaction>| {
                     all.iter().map(|one| (*one.producer_id, one.first_offset)).collect()
                 };

@@ -43,10 +43,10 @@ fn registry() -> (String, Arc<AtomicUsize>) {
     let (listener, requests) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicUsize::new(0)));
     let (url, counted) = (format!("http://{}/api", listener.local_addr().unwrap()), Arc::clone(&requests));
     thread::spawn(move || {
-        listener
-            .incoming()
-            .inspect(|_| _ = counted.fetch_add(1, Ordering::SeqCst))
-            .for_each(|socket| answer(socket.unwrap()))
+        for socket in listener.incoming() {
+            counted.fetch_add(1, Ordering::SeqCst);
+            answer(socket.unwrap());
+        }
     });
     (url, requests)
 }

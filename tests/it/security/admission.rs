@@ -1,7 +1,7 @@
 //! Limits on connections, before and after they have authenticated.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kafka_protocol::messages::MetadataRequest;
 
@@ -76,7 +76,7 @@ fn an_exception_may_name_a_host_and_refuse_it() {
 #[test]
 fn connections_beyond_the_rate_wait_and_are_served() {
     let server = serve(&["listeners.external.max_connections_per_second=10", "net.quota_windows=2"]);
-    let began = Instant::now();
+    let began = oncelog_test_support::child::now();
     let mut clients: Vec<Client> = (0..20).map(|_| server.connect()).collect();
     assert!(clients.iter_mut().all(is_served));
     assert!(began.elapsed() >= Duration::from_millis(900), "ten are the burst, and ten more take a second");
