@@ -119,7 +119,7 @@ def racks():
     near, far = cluster.followers()
     for client in CLIENTS:
         stream = Stream(cluster, client, f"racks-{client}", f"r{near.node}")
-        until(f"{client} reads from its rack", lambda stream=stream: stream.write() or served(near) > 20_000)
+        until(f"{client} reads from its rack", lambda stream=stream: stream.write() or served(near) > 10_000)
         stream.write_for(1)
         near.kill()
         killed, before = time.monotonic(), len(stream.committed)

@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,6 +25,7 @@ func withFranz(brokers []string, topic, rack string) {
 	client := must(kgo.NewClient(
 		kgo.SeedBrokers(brokers...),
 		kgo.Rack(rack),
+		kgo.RecheckPreferredReplicaInterval(20*time.Second),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: start, 1: start, 2: start}}),

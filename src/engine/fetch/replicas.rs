@@ -7,8 +7,11 @@ use crate::known_bugs::{Bug, is_in};
 pub const REPLICA_VERSION: i16 = 11;
 /// A follower that is further behind gets no new consumers.
 pub const MAX_LAG_MS: i64 = 1_000;
-/// How long the leader serves a connection that has come back.
+/// How long the leader serves a connection that has come back. Each return within `SOON_MS` doubles that, up to the limit.
+/// A later one is a client's routine check of its replica.
 const SPARED_MS: i64 = 2_000;
+const MAX_SPARED_MS: i64 = 128_000;
+const SOON_MS: i64 = 15_000;
 
 /// A broker that can serve the consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +38,9 @@ pub fn chosen(candidates: &[i32], part: PartitionId) -> Option<i32> {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SentAway {
     bits: u128,
-    spared_until_mono_ms: Option<i64>,
+    sent_mono_ms: i64,
+    /// When it was last spared, and for how long.
+    spared: Option<(i64, i64)>,
 }
 
 impl SentAway {
@@ -43,12 +48,17 @@ impl SentAway {
     pub fn redirects(&mut self, parts: impl Iterator<Item = PartitionId>, mono_ms: i64) -> bool {
         let bit = |part: PartitionId| 1_u128.rotate_left(u32::try_from(part.0.rem_euclid(128)).unwrap_or(0));
         let bits = parts.map(bit).fold(0, |all, one| all | one);
-        if self.bits & bits != 0 {
-            *self = Self { bits: self.bits & !bits, spared_until_mono_ms: Some(mono_ms.saturating_add(SPARED_MS)) };
+        let (has_come_back, is_soon) = (self.bits & bits != 0, mono_ms.saturating_sub(self.sent_mono_ms) < SOON_MS);
+        self.bits &= !bits;
+        if bits == 0 || self.spared.is_some_and(|(since, ms)| mono_ms < since.saturating_add(ms)) {
+            return false;
+        } else if has_come_back {
+            let doubled = self.spared.filter(|_| is_soon).map(|(_, ms)| ms.saturating_mul(2).min(MAX_SPARED_MS));
+            self.spared = Some((mono_ms, doubled.unwrap_or(SPARED_MS)));
+            return false;
         }
-        let redirects = self.spared_until_mono_ms.is_none_or(|until| until <= mono_ms);
-        self.bits |= if redirects { bits } else { 0 };
-        redirects
+        (self.bits, self.sent_mono_ms) = (self.bits | bits, mono_ms);
+        true
     }
 }
 
@@ -84,9 +94,10 @@ mod tests {
     #[test]
     fn a_consumer_that_comes_back_is_served_for_a_while() {
         let mut sent = SentAway::default();
-        for (mono_ms, part, redirects) in
-            [(0, 1, true), (1, 2, true), (60_000, 1, false), (61_000, 3, false), (62_000, 1, true), (62_001, 2, false)]
-        {
+        let first = [(0, 1, true), (1, 2, true), (60_000, 1, false), (61_000, 3, false), (62_000, 1, true)];
+        let soon = [(62_001, 2, false), (66_000, 2, false), (66_001, 2, true)];
+        let late = [(90_000, 2, false), (92_000, 2, true)];
+        for (mono_ms, part, redirects) in first.into_iter().chain(soon).chain(late) {
             assert_eq!(sent.redirects([PartitionId(part)].into_iter(), mono_ms), redirects, "at {mono_ms} ms");
         }
     }

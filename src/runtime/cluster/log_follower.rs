@@ -26,6 +26,10 @@ use crate::store::meta::CatalogChange;
 const IDLE_MS: i64 = 60_000;
 /// Opening a log and reading the catalog are followed by a pause of this many times their duration.
 const PAUSE_FACTOR: i64 = 4;
+const MAX_PAUSE_MS: i64 = 1_000;
+/// A log that is this far behind its files is closed. Its consumers would otherwise wait without an error, and now go to
+/// the leader.
+const STALE_MS: i64 = 3_000;
 const BUSY_RETRY_MS: i64 = 50;
 const FAILED_RETRY_MS: i64 = 5_000;
 /// A followed log keeps its new index entries and producers in memory, so it starts over from the leader's files after this.
@@ -57,6 +61,8 @@ struct OpenLog {
     scanned_bytes: u64,
     /// Whether the view may have batches that the log lacks.
     is_behind: bool,
+    /// The length that the log has yet to reach, and since when. An outdated log reaches none.
+    owed: Option<(u64, i64)>,
 }
 
 /// A log that consumers want.
@@ -97,7 +103,14 @@ impl Opening {
         let facts = LogFacts::after_crash(&self.row, &self.starts);
         let (log, opened) =
             Log::open(Arc::<View>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
-        Ok(Box::new(OpenLog { view, log, producers, scanned_bytes: opened.scanned_bytes, is_behind: false }))
+        Ok(Box::new(OpenLog {
+            view,
+            log,
+            producers,
+            scanned_bytes: opened.scanned_bytes,
+            is_behind: false,
+            owed: None,
+        }))
     }
 }
 
@@ -109,6 +122,15 @@ impl OpenLog {
             self.is_behind = false;
         }
         Ok(())
+    }
+
+    fn is_stale(&mut self, now: Now) -> bool {
+        let (viewed, written) = self.view.lengths();
+        let reached = if self.is_behind { 0 } else { viewed };
+        let due = if self.view.currency() == Currency::Outdated { u64::MAX } else { written };
+        let owed = self.owed.filter(|(length, _)| reached < *length);
+        self.owed = owed.or((reached < due).then_some((due, now.mono_ms)));
+        self.owed.is_some_and(|(_, since_mono_ms)| now.mono_ms - since_mono_ms > STALE_MS)
     }
 
     /// Every batch of a view is confirmed, so its end is the high watermark.
@@ -126,12 +148,18 @@ impl OpenLog {
 
 impl Followed {
     /// Returns false if the log must not be read any more.
-    fn follow(&mut self, row: Option<&PartitionRow>) -> bool {
+    fn follow(&mut self, row: Option<&PartitionRow>, now: Now) -> bool {
         let Some((open, row)) = self.open.as_mut().zip(row) else { return self.open.is_none() };
         if open.view.currency() == Currency::Void {
             return false;
         }
         match open.follow() {
+            Ok(()) | Err(StoreError::Busy(_)) if open.is_stale(now) => {
+                tracing::warn!(
+                    "this follower cannot get the newest records of a log, so its consumers read from the leader"
+                );
+                return false;
+            }
             Ok(()) | Err(StoreError::Busy(_)) => self.shared.publish(open.published(row)),
             Err(error) => {
                 tracing::warn!(%error, "this follower cannot follow a log, and opens it again");
@@ -167,7 +195,7 @@ impl LogFollower {
         }
         let (rows, logs) = (&self.rows, &self.membership.logs);
         self.logs.retain(|part, log| {
-            let is_readable = log.follow(rows.get(part));
+            let is_readable = log.follow(rows.get(part), now);
             (!is_readable).then(|| logs.state.lock().void(*part));
             is_readable
         });
@@ -234,7 +262,7 @@ impl LogFollower {
                 FAILED_RETRY_MS
             }
         };
-        followed.rests_until_mono_ms = Some(now.mono_ms + pause_ms.max(PAUSE_FACTOR * took_ms));
+        followed.rests_until_mono_ms = Some(now.mono_ms + pause_ms.max(MAX_PAUSE_MS.min(PAUSE_FACTOR * took_ms)));
         let Some((open, row)) = caught_up.ok().zip(self.rows.get(&part)) else { return };
         // A consumer must never see the end move back.
         if open.view.currency() == Currency::Void || open.log.next_offset() < shared.published().high_watermark {

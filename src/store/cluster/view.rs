@@ -118,6 +118,12 @@ impl View {
         size.fetch_max(end, Ordering::Relaxed) < end
     }
 
+    /// Returns the length of the last segment in the view, and in the journal.
+    pub fn lengths(&self) -> (u64, u64) {
+        let of = |last: &Arc<ViewedFile>| Some((last.size.load(Ordering::Relaxed), last.node.as_ref()?.size()));
+        self.segments.last().and_then(of).unwrap_or_default()
+    }
+
     /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
     pub fn currency(&self) -> Currency {
         let (mut compared, reshapes) = (self.compared.lock(), self.mirror.counters.reshapes.load(Ordering::Relaxed));

@@ -73,6 +73,7 @@ impl Log {
         let mut created = Vec::new();
         for run in plan.earlier.iter().chain([&plan.last]) {
             if let Err(error) = self.write_run(run, batches, &mut created) {
+                self.shared.written_end.store(self.next_offset, Ordering::Release);
                 self.undo(&created, stats.bytes)?;
                 return Err(error);
             }

@@ -5,10 +5,11 @@ use std::sync::mpsc::channel;
 
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use oncelog::config::{DeclaredAcl, Reads};
+use oncelog::server::BackEnds;
 use oncelog_test_support::child::eventually;
 use parking_lot::Mutex;
 
-use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, leader, metric};
+use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric};
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
@@ -94,6 +95,21 @@ fn a_follower_answers_as_the_leader_through_transactions_rolls_and_deletions() {
     assert_eq!(client.create_topic("t", 1), 0);
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values("new", 1)).code, 0);
     assert_eq!(same_answer(&leader, &follower, 0, ReadCommitted).shown(ReadCommitted), [(0, "new-0".to_owned())]);
+}
+
+#[test]
+fn a_follower_that_cannot_download_the_newest_records_sends_its_consumers_back() {
+    let leader = leader(|config| config.cluster.database_bytes_per_second = 0);
+    // This bucket gets no later object.
+    let back_ends = BackEnds { objects: Arc::new(leader.back_ends.objects.fork()), ..leader.back_ends.connect() };
+    let follower = follower_on(&leader, 2, back_ends, |_| {});
+    let (mut client, mut reader) = (leader.connect(), Client::connect(follower.kafka));
+    assert_eq!(client.create_topic("t", 1), 0);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+    assert_eq!(same_answer(&leader, &follower, 1, ReadCommitted).high_watermark, 1);
+    assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);
+    let request = in_rack("r2", "t", 1, ReadCommitted).with_max_wait_ms(100);
+    eventually("a refusal", || (Fetched::of(&reader.call(12, &request)).code == NOT_LEADER).then_some(()));
 }
 
 #[test]
