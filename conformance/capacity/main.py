@@ -21,8 +21,7 @@ HUB = "192.0.2.1"
 LINK_BYTES_PER_S = 5 * MB
 DATABASE_BYTES_PER_S = 4 * MB
 BUCKET_DELAY_S = 0.1
-# More than the default of cluster.database_bytes_per_second.
-BESIDE_BYTES_PER_S = 24 * MB
+BESIDE_BYTES_PER_S = 10 * MB
 DATABASE, BUCKET = "ONCELOG_CLUSTER__DATABASE", "ONCELOG_CLUSTER__BUCKET_ENDPOINT"
 
 
@@ -251,7 +250,7 @@ def commit_times(producer, seconds):
 
 
 def latency():
-    cluster = new_cluster("latency", "cluster.checkpoint_interval_ms=60000")
+    cluster = new_cluster("latency", "cluster.checkpoint_interval_ms=60000", f"cluster.database_bytes_per_second={MB}")
     relay, leader = through_relay(cluster, BUCKET, delay_s=BUCKET_DELAY_S), cluster.members[0]
     leader.start()
     for topic, partitions in (("small", 1), ("t", 4)):

@@ -33,6 +33,7 @@ const MEASURED_MS: i64 = 60_000;
 pub(super) struct Meter {
     ahead_bytes: u64,
     mono_ms: i64,
+    is_beyond: bool,
     /// The bytes per second of the last large group, and when it was confirmed.
     measured: Option<(u64, i64)>,
 }
@@ -50,9 +51,12 @@ impl Meter {
         let bytes_per_second = self.measured.map_or(bytes_per_second, |(rate, _)| bytes_per_second.min(rate / 2));
         let within = |ms: u64| bytes_per_second.saturating_mul(ms) / 1_000;
         let passed_ms = u64::try_from(mono_ms.saturating_sub(self.mono_ms)).unwrap_or(0);
+        // The bucket's latency slows producers, and that must not send them back at once.
+        let passed_ms = if self.is_beyond { passed_ms.div_ceil(2) } else { passed_ms };
         let ahead_bytes = self.ahead_bytes.saturating_sub(within(passed_ms)).saturating_add(bytes);
         (self.ahead_bytes, self.mono_ms) = (ahead_bytes.min(within(MEMORY_MS)), mono_ms.max(self.mono_ms));
-        ahead_bytes >= within(BURST_MS)
+        self.is_beyond = ahead_bytes >= within(BURST_MS);
+        self.is_beyond
     }
 }
 
@@ -177,7 +181,7 @@ mod tests {
             (200, 100, true),
             (300, 1_000_000, true),
             (2_000, 0, true),
-            (2_100, 0, false),
+            (4_000, 0, false),
         ] {
             assert_eq!(meter.add(bytes, 1_000, mono_ms), is_beyond, "at {mono_ms} ms");
         }

@@ -34,7 +34,8 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     assert.equal(await settled(tab, [1, 2, 3]), 1);
     const { version } = await third.get('broker');
     await tab.says(ROWS, `Node 1 leader serving ${version} zone-1 localhost:${first.bootstrap.split(':')[1]}`);
-    await tab.says(ROWS, new RegExp(`^Node 2 follower warm .* zone-2 localhost:${second.bootstrap.split(':')[1]} [\\d.]+ m?s$`));
+    await tab.says(ROWS, new RegExp(`^Node 2 follower warm .* zone-2 localhost:${second.bootstrap.split(':')[1]} nothing [\\d.]+ m?s$`));
+    await tab.says('.facts div', /^Written .* through the database, .* straight to the bucket/);
     await tab.says('.facts div', /^Format 1/);
     await inspect(tab, 'members', { picture: true });
 
