@@ -167,7 +167,8 @@ def move_to_namespace(member):
         run(line, inside)
     member.program = [*inside, *member.program]
     member.settings = [setting.replace("127.0.0.1", host) for setting in member.settings]
-    member.address, member.admin_address = (it.replace("127.0.0.1", host) for it in (member.address, member.admin_address))
+    member.address = member.address.replace("127.0.0.1", host)
+    member.admin_address = member.admin_address.replace("127.0.0.1", host)
     return holder, inside
 
 
@@ -232,7 +233,8 @@ def bulk():
     same("fallbacks to the database", 0, leader.metrics().sum("cluster_bulk_fallbacks_total"))
     cluster.kill()
     relay.kill()
-    figures = f"{rate / MB:.1f} MB/s, {rate / DATABASE_BYTES_PER_S:.1f} times the link of {DATABASE_BYTES_PER_S / MB:.0f} MB/s"
+    link = f"the link of {DATABASE_BYTES_PER_S / MB:.0f} MB/s"
+    figures = f"{rate / MB:.1f} MB/s, {rate / DATABASE_BYTES_PER_S:.1f} times {link}"
     check(rate >= 5 * DATABASE_BYTES_PER_S, figures)
     return figures
 
@@ -269,7 +271,8 @@ def latency():
     leader.kill()
     relay.kill()
     without, with_bulk = (statistics.quantiles(times, n=100)[98] * 1000 for times in (alone, beside))
-    figures = f"p99 {without:.1f} ms alone, {with_bulk:.1f} ms beside {min(rates) / MB:.0f} MB/s: {with_bulk / without:.2f} times"
+    load = f"beside {min(rates) / MB:.0f} MB/s"
+    figures = f"p99 {without:.1f} ms alone, {with_bulk:.1f} ms {load}: {with_bulk / without:.2f} times"
     check(with_bulk <= 3 * without and uploaded > 20 * BESIDE_BYTES_PER_S, f"{figures}; {uploaded} bytes uploaded")
     return f"{figures}, in {len(alone)} and {len(beside)} commits"
 

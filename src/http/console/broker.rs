@@ -11,7 +11,6 @@ use crate::http::Caller;
 use crate::http::admin::cluster::ClusterView;
 use crate::http::admin::gauges::holds_back;
 use crate::http::admin::transactions::is_visible;
-use crate::metrics::Metrics;
 use crate::runtime::cluster::Leadership;
 use crate::wire::Api;
 
@@ -25,8 +24,8 @@ pub(super) const READS: &[ReadRoute] = &[
     }),
 ];
 
-fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
-    let (writer, (bulk_bytes, bulk_fallbacks)) = (&leadership.writer, metrics.bulk_counts());
+fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) -> Value {
+    let writer = &leadership.writer;
     let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
     let ClusterView { format, members, .. } = ClusterView::of(leadership);
     json!({
@@ -114,7 +113,7 @@ impl Console {
             "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
             "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
-            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership, self.broker.metrics())),
+            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership, self.broker.metrics().bulk_counts())),
         }))
     }
 
