@@ -146,10 +146,6 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         world.collect();
         world.trouble();
     }
-    if let Some(cluster) = world.cluster.as_ref().map(|cluster| cluster.borrow()) {
-        world.totals.follower_batches += cluster.reading.compared;
-        world.totals.bulk_bytes += cluster.bulk_bytes;
-    }
     world.finish();
 }
 
@@ -424,6 +420,10 @@ impl World<'_> {
 
     /// Ends all transactions and compacts without faults. No key may then be left twice.
     fn finish(mut self) {
+        if let Some(cluster) = self.cluster.as_ref().map(|cluster| cluster.borrow()) {
+            self.totals.follower_batches += cluster.reading.compared;
+            self.totals.bulk_bytes += cluster.bulk_bytes;
+        }
         self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());
         self.crash();
         self.harness.disk.power().on();
