@@ -177,7 +177,8 @@ fn idle_partitions_are_not_opened_to_look_at_them() {
     for part in 0..20 {
         let end = i64::from(part < 10);
         until("what has expired is gone", || earliest(&mut client, "t", part) == end);
-        assert_eq!(names(&broker, &format!("t-{part}"), ".log"), [format!("{end:020}.log")]);
+        // A new log start is published before the files below it are deleted.
+        until("its file is gone", || names(&broker, &format!("t-{part}"), ".log") == [format!("{end:020}.log")]);
     }
 }
 
