@@ -11,7 +11,7 @@ pub mod losses;
 pub mod members;
 mod moving;
 mod process;
-mod reading;
+pub mod reading;
 pub mod schedule;
 
 use std::cell::RefCell;

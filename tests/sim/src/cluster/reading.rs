@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::Cluster;
+use super::{Cluster, Rates};
 use crate::engine::fetch::replicas::refusal_on_follower;
 use crate::engine::fetch::{FetchPosition, check_position};
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::cluster::{LogFollower, Membership, Opened, Opening};
 use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
 use crate::runtime::partition::published::{Availability, Published, SharedPartition};
 use crate::runtime::readable::bounds;
@@ -162,4 +163,29 @@ impl Reading {
         self.compacted.iter().for_each(|check| committed.iter().for_each(check));
         self.compared += committed.len();
     }
+}
+
+/// A leader dies while the database has its last append on the primary alone. Consumers read from a follower, and then a
+/// fail-over loses that append. Random runs miss this, because they take over at once.
+pub fn through_a_lost_append(seed: u64) {
+    let cluster = Cluster::new(seed, Rates::default()).shared();
+    let mut harness = Harness::on(HarnessOptions::default(), Cluster::db(&cluster));
+    let part = harness.topic("t", 1)[0];
+    let follower = cluster.borrow_mut().start_follower();
+    cluster.borrow_mut().followers.extend(follower);
+    for dies_after in [None, None, None, Some(1)] {
+        // A log that was not created at the first attempt is opened again after a pause.
+        harness.advance(100);
+        cluster.borrow_mut().leader().process.die_after(dies_after);
+        harness.send_plain("record", part);
+        harness.run_until_idle();
+        (0..40).for_each(|_| cluster.borrow_mut().step_reading(&harness));
+    }
+    cluster.borrow_mut().followers.clear();
+    cluster.borrow().journal.fail_over(0);
+    harness.kill_and_restart();
+    harness.load(part);
+    cluster.borrow_mut().step_reading(&harness);
+    assert_eq!(harness.published(part).high_watermark, 3, "the last append is not lost");
+    assert!(cluster.borrow().reading.compared > 0, "the follower has served nothing");
 }

@@ -1,6 +1,6 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, files, losses, members, schedule};
+use oncelog_sim::cluster::{answers, files, losses, members, reading, schedule};
 use oncelog_sim::known_bugs::{
     Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_CAPACITY, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS,
     OF_CLUSTER_RUNS,
@@ -97,10 +97,12 @@ fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
     let plays: [(Bugs, Play, u64); 6] = [
-        // A follower that applies an unconfirmed group may halt the cluster first. Here a consumer must show the bug.
         (
             &OF_CLUSTER_CAPACITY,
-            |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation.filter(|it| !it.contains("halted")),
+            |seed, bug| {
+                violation_of(bug, || reading::through_a_lost_append(seed))
+                    .or_else(|| run_in(Mode::Cluster, seed, bug, false).violation)
+            },
             SEEN_WITHIN,
         ),
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
