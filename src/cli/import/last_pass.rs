@@ -115,9 +115,13 @@ async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>
     let differs = |name: &PartitionName| {
         let ours =
             copier.target.catalog.part_id(&name.topic, name.index).and_then(|part| stored.get(&part)).map(end_of);
-        let (ours, theirs) = (ours.unwrap_or(-1), ends.get(name).copied().unwrap_or(-1));
-        (ours != theirs)
-            .then(|| format!("{}-{} ends at offset {theirs}, and its copy at {ours}", name.topic, name.index))
+        let problem = match (ours, ends.get(name)) {
+            (Some(ours), Some(theirs)) if ours == *theirs => return None,
+            (Some(ours), Some(theirs)) => format!("ends at offset {theirs}, and its copy at {ours}"),
+            (None, _) => "is missing from the copy".to_owned(),
+            (_, None) => "has no end offset at the source".to_owned(),
+        };
+        Some(format!("{}-{} {problem}", name.topic, name.index))
     };
     Ok(parts.iter().filter_map(differs).collect())
 }
