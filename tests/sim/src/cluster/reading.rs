@@ -142,7 +142,8 @@ impl Reading {
             harness.committed_span(*part, from, from.max(view.last_stable)),
         ];
         for (mut leaders, (followers, end)) in own.into_iter().zip([(all, end), (committed, stable_end)]) {
-            leaders.retain(|batch| batch.header.base_offset < *end);
+            // After DeleteRecords the last stable offset can lie within a batch, which neither side serves then.
+            leaders.retain(|batch| batch.header.next_offset() <= *end);
             let mut followers = followers.iter().filter(|batch| batch.header.next_offset() > from);
             if self.compacted.is_none() {
                 assert_eq!(
