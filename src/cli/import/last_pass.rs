@@ -11,7 +11,7 @@ use crate::cli::size;
 use crate::client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
 use crate::config::Config;
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use crate::engine::{SortedMap, SortedSet};
+use crate::engine::{Offset, SortedMap, SortedSet};
 
 /// How long nothing may change.
 const QUIET: Duration = Duration::from_secs(2);
@@ -115,15 +115,19 @@ async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>
     let differs = |name: &PartitionName| {
         let ours =
             copier.target.catalog.part_id(&name.topic, name.index).and_then(|part| stored.get(&part)).map(end_of);
-        let problem = match (ours, ends.get(name)) {
-            (Some(ours), Some(theirs)) if ours == *theirs => return None,
-            (Some(ours), Some(theirs)) => format!("ends at offset {theirs}, and its copy at {ours}"),
-            (None, _) => "is missing from the copy".to_owned(),
-            (_, None) => "has no end offset at the source".to_owned(),
-        };
-        Some(format!("{}-{} {problem}", name.topic, name.index))
+        difference(ours, ends.get(name).copied()).map(|problem| format!("{}-{} {problem}", name.topic, name.index))
     };
     Ok(parts.iter().filter_map(differs).collect())
+}
+
+/// Compares the two ends of a partition. An end that is not known equals no other.
+fn difference(copy: Option<Offset>, source: Option<Offset>) -> Option<String> {
+    match (copy, source) {
+        (Some(copy), Some(source)) if copy == source => None,
+        (Some(copy), Some(source)) => Some(format!("ends at offset {source}, and its copy at {copy}")),
+        (None, _) => Some("is missing from the copy".to_owned()),
+        (_, None) => Some("has no end offset at the source".to_owned()),
+    }
 }
 
 fn report(copier: &Copier<'_>, state: &State, (config, obstacles): (&Config, &[String])) -> Result<String, Failure> {
@@ -164,4 +168,17 @@ fn report(copier: &Copier<'_>, state: &State, (config, obstacles): (&Config, &[S
 fn lines(all: &[String]) -> String {
     let more = (all.len() > NAMED).then(|| format!("and {} more", all.len() - NAMED));
     all.iter().take(NAMED).chain(&more).map(|line| format!("  {line}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::difference;
+
+    #[test]
+    fn only_two_known_and_equal_ends_agree() {
+        assert_eq!(difference(Some(7), Some(7)), None);
+        for (copy, source) in [(Some(6), Some(7)), (None, Some(7)), (Some(7), None), (None, None)] {
+            assert!(difference(copy, source).is_some(), "{copy:?} and {source:?}");
+        }
+    }
 }
