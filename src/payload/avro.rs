@@ -1,15 +1,17 @@
 //! Turns Avro values into JSON. Unions show their value alone, and logical types what they stand for.
 
+use std::hash::{BuildHasher, RandomState};
+
 use apache_avro::error::Details;
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{NamesRef, ResolvedSchema};
 use apache_avro::types::Value;
 use apache_avro::{BigDecimal, Schema, util};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use super::json::{Writer, Written, utc};
 use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
-use crate::engine::sort_by_key;
+use crate::engine::{SortedMap, sort_by_key};
 
 /// The memory that one decoded value may take.
 const MAX_DECODED_BYTES: usize = 4 << 20;
@@ -18,9 +20,11 @@ const MAX_DECIMAL_BYTES: usize = 128;
 const MAX_SCALE: u64 = 300;
 /// The library counts a union and its value as two levels. Without optimization each takes 35 KiB of a stack of 2 MiB.
 const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
-/// The parser recurses from one reference into the next, so the levels of all their texts count together.
-const MAX_SCHEMA_LEVELS: usize = 512;
 const PARSER_STACK_BYTES: usize = 32 << 20;
+const PARSER_FAILED: &str = "its parser has failed";
+/// The keys of a schema that hold other types, and those that decide how a named type is decoded.
+const TYPE_KEYS: [&str; 4] = ["type", "fields", "items", "values"];
+const SHAPE_KEYS: [&str; 6] = ["type", "fields", "symbols", "size", "logicalType", "scale"];
 const NS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// A schema, and those that it refers to.
@@ -33,19 +37,20 @@ impl Schemas {
     pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
-        let mut levels = 0;
-        let mut reduced = |text: &str| {
+        let (mut defined, mut fields) = (Defined::default(), Vec::new());
+        for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
             let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
-            levels += reduce(&mut json, parts)?;
-            if levels > MAX_SCHEMA_LEVELS { Err("it is nested too deeply".to_owned()) } else { Ok(json.to_string()) }
-        };
-        let text = reduced(text)?;
-        let references: Vec<String> =
-            references.iter().map(|source| reduced(&source.text)).collect::<Result<_, _>>()?;
-        let parse = move || Schema::parse_str_with_list(&text, &references).map_err(|error| error.to_string());
+            reduce(&mut json, parts)?;
+            defined.name_repeats(&mut json, "")?;
+            fields.push(json!({"name": format!("f{}", fields.len()), "type": json}));
+        }
+        // The library parses a list of schemas in any order, but the fields of a record one after the other.
+        let parse = move || Schema::parse(json!({"type": "record", "name": "__all", "fields": fields}));
         let parser = std::thread::Builder::new().stack_size(PARSER_STACK_BYTES).spawn(parse);
-        let (main, references) =
-            parser.map_err(|error| error.to_string())?.join().map_err(|_| "its parser has failed")??;
+        let all = parser.map_err(|error| error.to_string())?.join().map_err(|_| PARSER_FAILED)?;
+        let Schema::Record(all) = all.map_err(|error| error.to_string())? else { return Err(PARSER_FAILED.to_owned()) };
+        let mut references: Vec<Schema> = all.fields.into_iter().map(|field| field.schema).collect();
+        let main = references.pop().ok_or(PARSER_FAILED)?;
         let schemas = Self { main, references };
         schemas.resolved().map_err(|error| error.to_string())?;
         Ok(schemas)
@@ -69,11 +74,58 @@ impl Schemas {
     }
 }
 
-/// Removes what does not change the encoding but can fail or take exponential time: defaults, and the check of a UUID's
-/// text. Returns the depth.
-fn reduce(json: &mut Json, parts: &mut Parts) -> Result<usize, String> {
+/// The named types so far, each with a hash of its definition.
+#[derive(Default)]
+struct Defined {
+    hasher: RandomState,
+    types: SortedMap<String, u64>,
+}
+
+impl Defined {
+    /// Replaces each repeated definition by its name. Generators write every type into each schema that uses it, and the
+    /// library takes a name only once.
+    fn name_repeats(&mut self, json: &mut Json, outer_namespace: &str) -> Result<(), String> {
+        let Some(name) = full_name(json, outer_namespace) else { return self.within(json, outer_namespace) };
+        let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
+        let hash = self.hasher.hash_one(SHAPE_KEYS.map(|key| json.get(key)));
+        match self.types.insert(name.clone(), hash) {
+            None => self.within(json, namespace),
+            Some(first) if first != hash => Err(format!("it has two different definitions of {name}")),
+            // Here the name alone would mean a type of the outer namespace.
+            Some(_) if namespace.is_empty() && !outer_namespace.is_empty() => Err(format!("it defines {name} twice")),
+            Some(_) => {
+                *json = Json::String(name);
+                Ok(())
+            }
+        }
+    }
+
+    fn within(&mut self, json: &mut Json, namespace: &str) -> Result<(), String> {
+        match json {
+            Json::Object(keys) => {
+                let mut types = keys.iter_mut().filter(|(key, _)| TYPE_KEYS.contains(&key.as_str()));
+                types.try_for_each(|(_, inner)| self.name_repeats(inner, namespace))
+            }
+            Json::Array(items) => items.iter_mut().try_for_each(|item| self.name_repeats(item, namespace)),
+            Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => Ok(()),
+        }
+    }
+}
+
+/// Returns the name of the type that `json` defines, if it defines one.
+fn full_name(json: &Json, outer_namespace: &str) -> Option<String> {
+    let text = |key: &str| json.get(key)?.as_str();
+    let name = text("name").filter(|_| matches!(text("type"), Some("record" | "enum" | "fixed")))?;
+    let namespace = text("namespace").unwrap_or(outer_namespace);
+    Some(if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") })
+}
+
+/// Removes what does not change the encoding: comments, and what can fail or take exponential time, which is defaults and
+/// the check of a UUID's text.
+fn reduce(json: &mut Json, parts: &mut Parts) -> Result<(), String> {
     let inner: Vec<&mut Json> = match json {
         Json::Object(fields) => {
+            fields.remove("doc");
             fields.remove("default");
             if fields.get("type").is_some_and(|kind| kind == "string") {
                 fields.remove("logicalType");
@@ -86,9 +138,9 @@ fn reduce(json: &mut Json, parts: &mut Parts) -> Result<usize, String> {
             items.iter().filter(|item| item.is_string()).try_for_each(|_| parts.add(0))?;
             items.iter_mut().collect()
         }
-        Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => return Ok(0),
+        Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => return Ok(()),
     };
-    inner.into_iter().try_fold(1, |depth, json| Ok(depth.max(1 + reduce(json, parts)?)))
+    inner.into_iter().try_for_each(|json| reduce(json, parts))
 }
 
 fn flaw(error: apache_avro::Error) -> Flaw {

@@ -153,16 +153,41 @@ fn what_a_library_would_choke_on_is_decoded_as_it_was_written() {
 }
 
 #[test]
-fn the_levels_of_references_count_together() {
+fn a_long_chain_of_deep_references_is_read() {
     let link = |at: usize| {
         let arrays = r#"{"type": "array", "items": "#.repeat(110) + &format!(r#""R{}""#, at + 1) + &"}".repeat(110);
         let text = format!(r#"{{"type": "record", "name": "R{at}", "fields": [{{"name": "a", "type": {arrays}}}]}}"#);
         Source { name: format!("R{at}"), text }
     };
-    for (count, is_read) in [(4, true), (30, false)] {
-        let last =
-            Source { name: String::new(), text: format!(r#"{{"type": "fixed", "name": "R{count}", "size": 1}}"#) };
-        let references: Vec<_> = [last].into_iter().chain((0..count).rev().map(link)).collect();
-        assert_eq!(parse("AVRO", r#""R0""#, &references).is_ok(), is_read, "{count}");
+    let last = Source { name: String::new(), text: r#"{"type": "fixed", "name": "R60", "size": 1}"#.to_owned() };
+    let references: Vec<_> = [last].into_iter().chain((0..60).rev().map(link)).collect();
+    assert_eq!(parse("AVRO", r#""R0""#, &references).unwrap().decode(&[0]).unwrap(), r#"{"a":[]}"#);
+}
+
+#[test]
+fn references_may_share_a_type() {
+    let record = |name: &str, kinds: &[&str]| {
+        let fields = kinds.iter().zip('a'..).map(|(kind, field)| format!(r#"{{"name": "{field}", "type": {kind}}}"#));
+        let fields = fields.collect::<Vec<_>>().join(", ");
+        let text = format!(r#"{{"type": "record", "name": "{name}", "namespace": "shop", "fields": [{fields}]}}"#);
+        Source { name: name.to_owned(), text }
+    };
+    let first = r#"{"type": "enum", "name": "Currency", "symbols": ["EUR", "USD"]}"#;
+    for (second, is_read) in [
+        (first, true),
+        (r#""Currency""#, true),
+        (r#"{"type": "enum", "name": "shop.Currency", "doc": "ISO 4217", "symbols": ["EUR", "USD"]}"#, true),
+        (r#"{"type": "enum", "name": "Currency", "namespace": "bank", "symbols": ["CHF", "USD"]}"#, true),
+        (r#"{"type": "enum", "name": "Currency", "symbols": ["USD", "EUR"]}"#, false),
+    ] {
+        let references = [record("Price", &[first]), record("Refund", &[second])];
+        let decoded = parse("AVRO", &record("Order", &[r#""Price""#, r#""Refund""#]).text, &references)
+            .map(|schema| schema.decode(&[0, 2]).unwrap());
+        match decoded {
+            Ok(json) => assert!(is_read && json == r#"{"a":{"a":"EUR"},"b":{"a":"USD"}}"#, "{second}: {json}"),
+            Err(why) => {
+                assert!(!is_read && why.contains("two different definitions of shop.Currency"), "{second}: {why}")
+            }
+        }
     }
 }
