@@ -62,7 +62,7 @@ use crate::runtime::events::{Events, TxnTracer};
 use crate::runtime::faults::Faults;
 use crate::runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::runtime::history::History;
-use crate::runtime::partition::PartitionSettings;
+use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings, checkpoint_bytes_within};
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
 use crate::runtime::rounds::Rounds;
@@ -255,6 +255,7 @@ struct DataDir {
     rows: RowStore,
     boot: Boot,
     flush_rows: FlushRows,
+    checkpoint_bytes: u64,
 }
 
 enum RowStore {
@@ -315,6 +316,7 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
     let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
     let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
+    let checkpoint_bytes = checkpoint_bytes_within(writer.mirror().limits().cache_bytes);
     let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
     // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
     let measured = Arc::clone(&space);
@@ -322,7 +324,7 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
         writer.confirm()?;
         measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
     });
-    Ok(DataDir { disk, space, rows, boot, flush_rows })
+    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes })
 }
 
 /// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
@@ -349,7 +351,8 @@ fn open_data_dir(
         .inspect_err(|error| this_boot::forget_after(&*disk, error))?;
     restart::record_data_dir(&boot.cluster_id, &disk);
     log_opened(&boot, config);
-    Ok(DataDir { disk, space, rows: RowStore::Local(Box::new(meta)), boot, flush_rows: Arc::new(move || wal.sync()) })
+    let (rows, flush_rows) = (RowStore::Local(Box::new(meta)), Arc::new(move || wal.sync()));
+    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes: CHECKPOINT_BYTES })
 }
 
 /// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
@@ -385,7 +388,7 @@ struct Recovered {
 fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
     let (
         Inputs { config, clock, shared, wrap_store, traces, history },
-        DataDir { disk, space, rows, boot, flush_rows },
+        DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes },
     ) = (inputs, data_dir);
     let (config, Shared { metrics, connected, .. }) = (&*config, shared);
     let span = stage(traces.as_ref(), "recover");
@@ -414,8 +417,10 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
         is_replicated: config.cluster.is_enabled,
     };
     let commits = GroupCommit::new(journal, storage, clock.clone(), metrics);
-    let part_settings =
-        partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot);
+    let part_settings = PartitionSettings {
+        checkpoint_bytes,
+        ..partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot)
+    };
     let mut store = with_reserve(wrap_store(store), &part_settings);
     let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
     let catalog = Arc::clone(state.stored_catalog());

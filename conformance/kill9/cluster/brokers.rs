@@ -12,6 +12,7 @@ use super::fixture::{CACHE_BYTES, Cluster, LEASE};
 use super::load::Load;
 use super::node::FOLLOWS;
 use super::records::{self, Bulk, Open, PADDING, PAIRS, TICKS};
+use super::relay::Link;
 use super::{throughout, wait};
 use crate::child::now;
 use crate::dice::Dice;
@@ -237,6 +238,26 @@ pub(super) fn cold_follower(cluster: &mut Cluster<'_>) {
     cluster.say(&format!("ready after {ready:.1?}, and {logs} logs read after {:.1?}", began.elapsed()));
     wait("a download for each log", || cluster.nodes[1].metric("cache_misses_total") >= f64::from(logs));
     cluster.pairs.check();
+}
+
+/// A new process opens a log that is longer than its cache, from a slow bucket. If all of it had to be verified, each
+/// attempt would evict what the next one needs first.
+pub(super) fn long_log(cluster: &mut Cluster<'_>) {
+    let relay = cluster.relay_bucket();
+    cluster.start_for_bulk();
+    let mut bulk = Bulk::create(cluster.run, "bulk");
+    bulk.write(BULK_BATCHES);
+    cluster.checkpoint(0);
+    cluster.nodes[0].destroy();
+    cluster.lead(1);
+    relay.set(Link::Slow);
+    let began = now();
+    wait("the first batch", || bulk.try_read(0).is_some_and(|(_, count)| count > 0));
+    let downloaded = cluster.nodes[1].metric("downloaded_bytes_total");
+    cluster.say(&format!("the first batch came after {:.1?} and {downloaded} bytes", began.elapsed()));
+    assert!(downloaded < f64::from(CACHE_BYTES), "opening one log has downloaded more than the cache holds");
+    relay.set(Link::Open);
+    bulk.check();
 }
 
 /// The chunks lose their bytes behind the leader's back.

@@ -70,9 +70,8 @@ impl<'a> Cluster<'a> {
             ("JOURNAL_BYTES", JOURNAL_BYTES.to_string()),
         ];
         let process = &mut self.nodes[node].process;
-        // The earlier release would refuse this setting. Short rounds share a busy machine, where the bucket can stall.
-        let is_short_round = self.options.is_short && ["lost-disk", "take-over", "pause"].contains(&self.name);
-        if self.name != "two-releases" && !is_short_round {
+        // The earlier release would refuse this setting.
+        if self.name != "two-releases" {
             process.set("ONCELOG_CLUSTER__DATABASE_BYTES_PER_SECOND", "0");
         }
         self.servers.bucket.environment().iter().for_each(|(name, value)| process.set(name, value));

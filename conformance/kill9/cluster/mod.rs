@@ -72,6 +72,7 @@ const FAILURES: &[Scenario] = &[
     ("old-database", restore::old),
     ("moved-database", restore::moved),
     ("in-and-out", moving::in_and_out),
+    ("long-log", brokers::long_log),
     ("silent-leader", brokers::silent_leader),
     ("warm-follower", followers::warm),
     ("changed-password", followers::changed_password),

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{PartitionOwner, PartitionTurn};
+use super::{CHECKPOINT_BYTES, PartitionOwner, PartitionTurn};
 use crate::engine::Offset;
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
@@ -21,6 +21,14 @@ const TOTAL_FACTOR: u64 = 16;
 const MIN_SHARE_DIVISOR: u64 = 64;
 /// At this multiple of the bytes at which a recovery point is due, a partition waits until its log is on disk.
 const BLOCKING_FACTOR: u64 = 2;
+/// In cluster mode, the unverified bytes of one partition fill at most this share of the cache.
+const CACHE_DIVISOR: u64 = 4;
+
+/// Returns `checkpoint_bytes` for a broker in cluster mode. Opening a log reads its unverified bytes twice, and starts
+/// over after a slow download. It gets further each time only if the cache keeps them.
+pub fn checkpoint_bytes_within(cache_bytes: u64) -> u64 {
+    CHECKPOINT_BYTES.min(cache_bytes / (CACHE_DIVISOR * BLOCKING_FACTOR))
+}
 
 /// The unverified bytes of all partitions, and the number of partitions that have any.
 #[derive(Debug, Default)]

@@ -33,7 +33,7 @@ use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 use checkpoint::UnverifiedBytes;
-pub use checkpoint::UnverifiedTotal;
+pub use checkpoint::{UnverifiedTotal, checkpoint_bytes_within};
 use published::{Published, SharedPartition};
 use traffic::TrafficCounter;
 
@@ -48,7 +48,7 @@ pub struct PartitionSettings {
     /// The leader epochs that the logs may hold.
     pub starts: Incarnations,
     pub config: Arc<Config>,
-    /// [`CHECKPOINT_BYTES`], except in tests.
+    /// [`CHECKPOINT_BYTES`], except with a small cache in cluster mode, and in tests.
     pub checkpoint_bytes: u64,
     pub unverified: Arc<UnverifiedTotal>,
     /// How many producers all open partitions remember.
