@@ -1,4 +1,4 @@
-//! Records the compiler version for `oncelog_build_info`, and embeds the console's files in the binary.
+//! Records the compiler version for `oncelog_build_info`, sets a flag of the linker, and embeds the console's files in the binary.
 
 #![allow(clippy::print_stdout, reason = "Cargo reads a build script's standard output")]
 #![allow(clippy::disallowed_methods, reason = "these files are sources, not the broker's data")]
@@ -34,7 +34,22 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-changed=console");
     println!("cargo::rerun-if-env-changed=ONCELOG_REVISION");
+    if supports_packed_relocations() {
+        println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
+    }
     pack_console()
+}
+
+/// The plain table of relocations has 2 MB, which every start reads into memory. glibc reads the packed one from 2.36 on,
+/// and only in a native build is its version known.
+fn supports_packed_relocations() -> bool {
+    let is_native =
+        ["HOST", "TARGET"].iter().all(|name| env::var(name).is_ok_and(|it| it == "x86_64-unknown-linux-gnu"));
+    let version = || {
+        let output = String::from_utf8(Command::new("getconf").arg("GNU_LIBC_VERSION").output().ok()?.stdout).ok()?;
+        output.trim().strip_prefix("glibc ")?.split('.').map(|part| part.parse().ok()).collect::<Option<Vec<u32>>>()
+    };
+    is_native && version().is_some_and(|version| version >= vec![2, 36])
 }
 
 /// Writes `console.rs`, which `http::console::files` includes.

@@ -28,6 +28,11 @@ const ALLOCATOR_ENV: [(&str, &str); 2] = [("MIMALLOC_PURGE_DELAY", "0"), ("MIMAL
 /// Below this memory limit, returning memory at once is worth its CPU cost.
 const LITTLE_MEMORY_BYTES: i64 = 2 << 30;
 
+/// The allocator gives a block of this size pages of its own, and looks for memory to return whenever it frees pages.
+const OWN_PAGES_BYTES: usize = 1 << 20;
+/// This is longer than the allocator keeps free memory.
+const RETURN_INTERVAL: Duration = Duration::from_millis(1_200);
+
 /// How long shutdown waits for threads that are still reading files.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -211,6 +216,15 @@ fn tune_allocator(limit_bytes: i64) {
     ));
 }
 
+/// The allocator has no thread of its own, so an idle broker would keep all that startup or the last request has freed. Its
+/// call for this needs `unsafe`.
+async fn return_free_memory() {
+    loop {
+        tokio::time::sleep(RETURN_INTERVAL).await;
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(OWN_PAGES_BYTES)));
+    }
+}
+
 /// Logs the memory limit, its origin and its largest shares.
 fn log_memory(loaded: &LoadedConfig) {
     let Config { memory, net, .. } = &loaded.config;
@@ -252,6 +266,7 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
         .build()
         .map_err(|error| Failure::System(format!("the threads that serve clients cannot start: {error}")))?;
     let dependencies = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
+    runtime.spawn(return_free_memory());
     let ended = runtime.block_on(server::serve(loaded.config, dependencies));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     telemetry.finish();

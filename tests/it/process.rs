@@ -5,6 +5,7 @@ mod away;
 mod bad_starts;
 pub(crate) mod copies;
 mod exactly_once;
+mod idle;
 mod kcat;
 mod replaced;
 mod restarts;
