@@ -45,20 +45,15 @@ def write(brokers, topic, bytes_per_s, seconds):
     sys.exit(producer.flush(60))
 
 
-async def relay(host, port, server_port, bytes_per_s, delay_s):
-    """Leads to a server on loopback. All clients together may send at a rate, and answers arrive after a delay."""
-    free_at = 0.0
+async def relay(host, port, server_port, delay_s):
+    """Leads to a server on loopback, whose answers arrive after a delay."""
 
     async def carry(reader, writer, is_answer):
-        nonlocal free_at
         loop = asyncio.get_running_loop()
-        while data := await reader.read(1 << (16 if bytes_per_s else 20)):
+        while data := await reader.read(1 << 20):
             if is_answer:
                 loop.call_later(delay_s, writer.write, data)
                 continue
-            if bytes_per_s:
-                free_at = max(free_at, loop.time()) + len(data) / bytes_per_s
-                await asyncio.sleep(free_at - loop.time())
             writer.write(data)
             await writer.drain()
 
@@ -78,6 +73,6 @@ async def relay(host, port, server_port, bytes_per_s, delay_s):
 if __name__ == "__main__":
     name, *words = sys.argv[1:]
     if name == "relay":
-        asyncio.run(relay(words[0], int(words[1]), int(words[2]), float(words[3]), float(words[4])))
+        asyncio.run(relay(words[0], int(words[1]), int(words[2]), float(words[3])))
     else:
         {"read": read, "write": write}[name](*words)

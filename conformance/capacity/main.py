@@ -21,8 +21,12 @@ HUB = "192.0.2.1"
 LINK_BYTES_PER_S = 5 * MB
 DATABASE_BYTES_PER_S = 4 * MB
 BUCKET_DELAY_S = 0.1
-BESIDE_BYTES_PER_S = 10 * MB
+# Beside a faster producer, small commits wait for one of two cores, even on a broker that takes none of its records.
+SLOW_DATABASE_BYTES_PER_S, BESIDE_BYTES_PER_S = MB, 6 * MB
+# librdkafka spins on a core while a batch waits for earlier ones, so several producers share that rate.
+WRITERS = 3
 DATABASE, BUCKET = "ONCELOG_CLUSTER__DATABASE", "ONCELOG_CLUSTER__BUCKET_ENDPOINT"
+UNCAP = "tc qdisc delete dev lo root"
 
 
 def helper(log, *words):
@@ -40,12 +44,12 @@ def create(address, topic, partitions):
     admin.create_topics([NewTopic(topic, partitions, 1)])[topic].result(WAIT_S)
 
 
-def through_relay(cluster, variable, host="127.0.0.1", bytes_per_s=0, delay_s=0):
+def through_relay(cluster, variable, host="127.0.0.1", delay_s=0):
     """Has the brokers reach the first server of a URL through a relay."""
     url = cluster.members[0].environment[variable]
     servers, port = urlsplit(url).netloc.rpartition("@")[2], reserve_port()
     server_port = re.search(r":(\d+)", servers)[1]
-    relay = helper(f"relay-{port}", "relay", host, port, server_port, bytes_per_s, delay_s)
+    relay = helper(f"relay-{port}", "relay", host, port, server_port, delay_s)
     until("the relay listens", lambda: "listening" in relay.output())
     for member in cluster.members:
         member.environment = {**member.environment, variable: url.replace(servers, f"{host}:{port}")}
@@ -223,16 +227,24 @@ def write_rate(writer, after_s):
     return (total - before) / (ended - began)
 
 
+def cap_database(cluster, bytes_per_s):
+    """Limits what is sent to the database's primary, until `UNCAP` is run."""
+    port = re.search(r"@[^:]+:(\d+)", cluster.members[0].environment[DATABASE])[1]
+    run("tc qdisc add dev lo root handle 1: htb")
+    run(f"tc class add dev lo parent 1: classid 1:1 htb rate {bytes_per_s}bps burst 128k cburst 128k quantum 60000")
+    run(f"tc filter add dev lo parent 1: protocol ip u32 match ip dport {port} 0xffff flowid 1:1")
+
+
 def bulk():
     cluster = new_cluster("bulk")
-    relay = through_relay(cluster, DATABASE, bytes_per_s=DATABASE_BYTES_PER_S)
+    cap_database(cluster, DATABASE_BYTES_PER_S)
     cluster.start()
     leader = cluster.leader()
     create(leader.address, "t", 4)
     rate = write_rate(helper("bulk-writer", "write", leader.address, "t", 1e9, 14), after_s=4)
     same("fallbacks to the database", 0, leader.metrics().sum("cluster_bulk_fallbacks_total"))
     cluster.kill()
-    relay.kill()
+    run(UNCAP)
     link = f"the link of {DATABASE_BYTES_PER_S / MB:.0f} MB/s"
     figures = f"{rate / MB:.1f} MB/s, {rate / DATABASE_BYTES_PER_S:.1f} times {link}"
     check(rate >= 5 * DATABASE_BYTES_PER_S, figures)
@@ -252,7 +264,8 @@ def commit_times(producer, seconds):
 
 
 def latency():
-    cluster = new_cluster("latency", "cluster.checkpoint_interval_ms=60000", f"cluster.database_bytes_per_second={MB}")
+    cluster = new_cluster("latency", "cluster.checkpoint_interval_ms=60000")
+    cap_database(cluster, SLOW_DATABASE_BYTES_PER_S)
     relay, leader = through_relay(cluster, BUCKET, delay_s=BUCKET_DELAY_S), cluster.members[0]
     leader.start()
     for topic, partitions in (("small", 1), ("t", 4)):
@@ -263,17 +276,20 @@ def latency():
     alone, beside, rates = [], [], []
     for number in range(3):
         alone += commit_times(producer, 6)
-        writer = helper(f"latency-writer-{number}", "write", leader.address, "t", BESIDE_BYTES_PER_S, 10)
+        words = ["write", leader.address, "t", BESIDE_BYTES_PER_S / WRITERS, 10]
+        writers = [helper(f"latency-writer-{number}-{index}", *words) for index in range(WRITERS)]
         time.sleep(3)
         beside += commit_times(producer, 6)
-        rates.append(write_rate(writer, after_s=3))
+        rates.append(sum(write_rate(writer, after_s=3) for writer in writers))
     uploaded = leader.metrics().sum("cluster_bulk_bytes_total")
     leader.kill()
     relay.kill()
+    run(UNCAP)
     without, with_bulk = (statistics.quantiles(times, n=100)[98] * 1000 for times in (alone, beside))
     load = f"beside {min(rates) / MB:.0f} MB/s"
     figures = f"p99 {without:.1f} ms alone, {with_bulk:.1f} ms {load}: {with_bulk / without:.2f} times"
-    check(with_bulk <= 3 * without and uploaded > 20 * BESIDE_BYTES_PER_S, f"{figures}; {uploaded} bytes uploaded")
+    is_bulk = min(rates) >= 5 * SLOW_DATABASE_BYTES_PER_S and uploaded > 20 * BESIDE_BYTES_PER_S
+    check(with_bulk <= 3 * without and is_bulk, f"{figures}; {uploaded} bytes uploaded")
     return f"{figures}, in {len(alone)} and {len(beside)} commits"
 
 
