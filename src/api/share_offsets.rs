@@ -73,7 +73,7 @@ async fn describe_group(
         for index in indexes {
             let found = topic.and_then(|topic| progress.get_key_value(&topic.part(index)?));
             let (start, lag) = match found {
-                Some((part, progress)) => (progress.start, lag(ctx, *part, *progress).await.unwrap_or(-1)),
+                Some((part, progress)) => (progress.start, lag(ctx, *part, progress).await.unwrap_or(-1)),
                 None => (-1, -1),
             };
             partitions.push(StartOffset { index, start, lag, error_code: codes.of(denial) });
@@ -95,7 +95,7 @@ fn started<'a>(
     topics.into_iter()
 }
 
-async fn lag(ctx: &Ctx, part: PartitionId, progress: ShareProgress) -> Result<i64, Refusal> {
+async fn lag(ctx: &Ctx, part: PartitionId, progress: &ShareProgress) -> Result<i64, Refusal> {
     let bounds = whole_bounds(&ctx.broker.readable(part).await?.published)?;
     Ok(progress.lag(bounds.log_start, bounds.high_watermark))
 }

@@ -22,9 +22,11 @@ const MAX_SCALE: u64 = 300;
 const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
 const PARSER_STACK_BYTES: usize = 32 << 20;
 const PARSER_FAILED: &str = "its parser has failed";
-/// The keys of a schema that hold other types, and those that decide how a named type is decoded.
+/// About 20 MB while a schema is parsed.
+const MAX_COPIES: usize = 65_536;
+/// The keys of a schema that hold other types, and the others that decide how a value is decoded.
 const TYPE_KEYS: [&str; 4] = ["type", "fields", "items", "values"];
-const SHAPE_KEYS: [&str; 6] = ["type", "fields", "symbols", "size", "logicalType", "scale"];
+const SHAPE_KEYS: [&str; 6] = ["name", "symbols", "size", "logicalType", "precision", "scale"];
 const NS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// A schema, and those that it refers to.
@@ -37,10 +39,10 @@ impl Schemas {
     pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
-        let (mut defined, mut fields) = (Defined::default(), Vec::new());
+        let (mut defined, mut fields, mut copies) = (Defined::default(), Vec::new(), 0);
         for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
             let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
-            reduce(&mut json, parts)?;
+            reduce(&mut json, 0, parts, &mut copies)?;
             defined.name_repeats(&mut json, "")?;
             fields.push(json!({"name": format!("f{}", fields.len()), "type": json}));
         }
@@ -83,64 +85,86 @@ struct Defined {
 
 impl Defined {
     /// Replaces each repeated definition by its name. Generators write every type into each schema that uses it, and the
-    /// library takes a name only once.
-    fn name_repeats(&mut self, json: &mut Json, outer_namespace: &str) -> Result<(), String> {
-        let Some(name) = full_name(json, outer_namespace) else { return self.within(json, outer_namespace) };
+    /// library takes a name only once. Returns a hash that is the same for a definition and for its name.
+    fn name_repeats(&mut self, json: &mut Json, outer_namespace: &str) -> Result<u64, String> {
+        let Some(name) = defined_name(json, outer_namespace) else { return self.shape(json, outer_namespace) };
         let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
-        let hash = self.hasher.hash_one(SHAPE_KEYS.map(|key| json.get(key)));
-        match self.types.insert(name.clone(), hash) {
-            None => self.within(json, namespace),
-            Some(first) if first != hash => Err(format!("it has two different definitions of {name}")),
+        json.as_object_mut().into_iter().for_each(|keys| drop(keys.remove("name")));
+        let shape = self.shape(json, namespace)?;
+        match (self.types.insert(name.clone(), shape), json) {
+            (Some(first), _) if first != shape => return Err(format!("it has two different definitions of {name}")),
             // Here the name alone would mean a type of the outer namespace.
-            Some(_) if namespace.is_empty() && !outer_namespace.is_empty() => Err(format!("it defines {name} twice")),
-            Some(_) => {
-                *json = Json::String(name);
-                Ok(())
+            (Some(_), _) if namespace.is_empty() && !outer_namespace.is_empty() => {
+                return Err(format!("it defines {name} twice"));
             }
+            (None, Json::Object(keys)) => drop(keys.insert("name".to_owned(), name.as_str().into())),
+            (_, json) => *json = name.as_str().into(),
         }
+        Ok(self.hasher.hash_one(&name))
     }
 
-    fn within(&mut self, json: &mut Json, namespace: &str) -> Result<(), String> {
+    /// Hashes what decides how a type or a field is decoded.
+    fn shape(&mut self, json: &mut Json, namespace: &str) -> Result<u64, String> {
+        let mut hashes = Vec::new();
         match json {
+            Json::String(name) => return Ok(self.hasher.hash_one(full_name(name, namespace))),
             Json::Object(keys) => {
-                let mut types = keys.iter_mut().filter(|(key, _)| TYPE_KEYS.contains(&key.as_str()));
-                types.try_for_each(|(_, inner)| self.name_repeats(inner, namespace))
+                hashes.push(self.hasher.hash_one(SHAPE_KEYS.map(|key| keys.get(key))));
+                for key in TYPE_KEYS {
+                    hashes.push(keys.get_mut(key).map_or(Ok(0), |inner| self.name_repeats(inner, namespace))?);
+                }
             }
-            Json::Array(items) => items.iter_mut().try_for_each(|item| self.name_repeats(item, namespace)),
-            Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => Ok(()),
+            Json::Array(items) => {
+                for item in items {
+                    hashes.push(self.name_repeats(item, namespace)?);
+                }
+            }
+            Json::Null | Json::Bool(_) | Json::Number(_) => {}
         }
+        Ok(self.hasher.hash_one(hashes))
     }
 }
 
-/// Returns the name of the type that `json` defines, if it defines one.
-fn full_name(json: &Json, outer_namespace: &str) -> Option<String> {
+fn full_name(name: &str, namespace: &str) -> String {
+    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
+}
+
+/// Returns the full name of the type that `json` defines, if it defines one.
+fn defined_name(json: &Json, outer_namespace: &str) -> Option<String> {
     let text = |key: &str| json.get(key)?.as_str();
     let name = text("name").filter(|_| matches!(text("type"), Some("record" | "enum" | "fixed")))?;
-    let namespace = text("namespace").unwrap_or(outer_namespace);
-    Some(if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") })
+    Some(full_name(name, text("namespace").unwrap_or(outer_namespace)))
 }
 
-/// Removes what does not change the encoding: comments, and what can fail or take exponential time, which is defaults and
-/// the check of a UUID's text.
-fn reduce(json: &mut Json, parts: &mut Parts) -> Result<(), String> {
-    let inner: Vec<&mut Json> = match json {
-        Json::Object(fields) => {
-            fields.remove("doc");
-            fields.remove("default");
-            if fields.get("type").is_some_and(|kind| kind == "string") {
-                fields.remove("logicalType");
+/// Keeps only what decides the encoding. Defaults can take exponential time, each alias is a copy of its type, and the check
+/// of a UUID's text can fail. The library also copies every record, so `copies` counts a part once for each of the
+/// `records` around it.
+fn reduce(json: &mut Json, records: usize, parts: &mut Parts, copies: &mut usize) -> Result<(), String> {
+    let (inner, records): (Vec<&mut Json>, usize) = match json {
+        Json::Object(keys) => {
+            keys.retain(|key, _| TYPE_KEYS.iter().chain(&SHAPE_KEYS).chain(&["namespace"]).any(|kept| kept == key));
+            if keys.get("type").is_some_and(|kind| kind == "string") {
+                keys.remove("logicalType");
             }
-            parts.add(["namespace", "name"].iter().filter_map(|key| fields.get(*key)?.as_str()).map(str::len).sum())?;
-            fields.values_mut().collect()
+            parts.add(["namespace", "name"].iter().filter_map(|key| keys.get(*key)?.as_str()).map(str::len).sum())?;
+            *copies += records;
+            let records = records + usize::from(keys.contains_key("fields"));
+            (keys.values_mut().collect(), records)
         }
         Json::Array(items) => {
-            // Each name in a union or a list of aliases gets the namespace too.
-            items.iter().filter(|item| item.is_string()).try_for_each(|_| parts.add(0))?;
-            items.iter_mut().collect()
+            // Each name in a union gets the namespace too.
+            for item in items.iter().filter(|item| !item.is_object()) {
+                parts.add(item.as_str().map_or(0, str::len))?;
+                *copies += records;
+            }
+            (items.iter_mut().collect(), records)
         }
         Json::String(_) | Json::Null | Json::Bool(_) | Json::Number(_) => return Ok(()),
     };
-    inner.into_iter().try_for_each(|json| reduce(json, parts))
+    if *copies > MAX_COPIES {
+        return Err("it has too many fields in records that are nested so deeply".to_owned());
+    }
+    inner.into_iter().try_for_each(|json| reduce(json, records, parts, copies))
 }
 
 fn flaw(error: apache_avro::Error) -> Flaw {

@@ -22,6 +22,7 @@ use crate::engine::{SortedMap, SortedSet};
 /// The limit for a schema together with its references.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_SCHEMA_BYTES: usize = 512 << 10;
+const MAX_REFUSAL_BYTES: usize = 16 << 10;
 const MAX_REFERENCES: usize = 64;
 const LOOKUPS_AT_ONCE: usize = 4;
 const MAX_CACHED: usize = 256;
@@ -77,6 +78,12 @@ struct Registered {
     #[serde(rename = "schemaType")]
     kind: Option<String>,
     references: Option<Vec<Reference>>,
+}
+
+/// A registry adds two digits to the status when a schema, a subject or a version is missing.
+#[derive(Deserialize)]
+struct Refused {
+    error_code: i32,
 }
 
 #[derive(Deserialize)]
@@ -139,6 +146,8 @@ impl Shared {
             let now = Instant::now();
             cache.pending.remove(&id);
             let known = match loaded {
+                // An expired schema is better than none while the registry is in trouble.
+                Err(Failure::Unanswered(_)) if cache.keep_serving(id, now + KEEP_FAILURE) => return,
                 Ok((schema, bytes)) => Known { found: Ok(Arc::new(schema)), bytes, until: now + KEEP },
                 Err(why @ (Failure::OfSchema(_) | Failure::Unanswered(_))) => {
                     Known { found: Err(why), bytes: 0, until: now + KEEP_FAILURE }
@@ -174,20 +183,20 @@ impl Shared {
 
     /// Returns each schema once, after those that it refers to.
     async fn references(&self, direct: Vec<Reference>, room: &mut usize) -> Result<Vec<Source>, Failure> {
-        let (mut seen, mut sources, mut path) = (SortedSet::new(), Vec::new(), vec![(None, direct)]);
+        let (mut seen, mut sources, mut path) = (SortedSet::new(), Vec::new(), vec![(None, direct.into_iter())]);
         while let Some((_, wanted)) = path.last_mut() {
-            let Some(Reference { name, subject, version }) = wanted.pop() else {
+            let Some(Reference { name, subject, version }) = wanted.next() else {
                 sources.extend(path.pop().and_then(|(source, _)| source));
                 continue;
             };
-            if !seen.insert(name.clone()) {
+            if !seen.insert((name.clone(), subject.clone(), version)) {
                 continue;
             } else if seen.len() > MAX_REFERENCES {
                 return Err(Failure::OfSchema(format!("its schema has more than {MAX_REFERENCES} references")));
             }
             let what = format!("version {version} of {subject:.100}, to which its schema refers");
             let found = self.get(&["subjects", &subject, "versions", &version.to_string()], &what, room).await?;
-            path.push((Some(Source { name, text: found.schema }), found.references.unwrap_or_default()));
+            path.push((Some(Source { name, text: found.schema }), found.references.unwrap_or_default().into_iter()));
         }
         Ok(sources)
     }
@@ -206,7 +215,15 @@ impl Shared {
         match response.status() {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND => {
-                return Err(Failure::OfSchema(format!("the schema registry does not have {what}")));
+                let body = web::body(response, MAX_REFUSAL_BYTES).await.map_err(away)?.unwrap_or_default();
+                return Err(match serde_json::from_slice(&body) {
+                    Ok(Refused { error_code: 40_400..40_500 }) => {
+                        Failure::OfSchema(format!("the schema registry does not have {what}"))
+                    }
+                    Ok(_) | Err(_) => {
+                        Failure::Unanswered("the schema registry does not know the path: check its address".to_owned())
+                    }
+                });
             }
             StatusCode::UNAUTHORIZED => return Err(Failure::Away("the schema registry refuses the login".to_owned())),
             status => return Err(Failure::Unanswered(format!("the schema registry answers {status} for {what}"))),
@@ -214,11 +231,17 @@ impl Shared {
         let too_long = || Failure::OfSchema("its schema is too long".to_owned());
         let body = web::body(response, *room).await.map_err(away)?.ok_or_else(too_long)?;
         *room -= body.len();
-        serde_json::from_slice(&body).map_err(|_| Failure::OfSchema("the registry's answer is not a schema".to_owned()))
+        serde_json::from_slice(&body)
+            .map_err(|_| Failure::Unanswered("the registry's answer is not a schema".to_owned()))
     }
 }
 
 impl Cache {
+    /// Returns whether the id has a schema.
+    fn keep_serving(&mut self, id: i32, until: Instant) -> bool {
+        self.known.get_mut(&id).filter(|known| known.found.is_ok()).map(|known| known.until = until).is_some()
+    }
+
     /// Evicts what expires first, so failures go before schemas.
     fn make_room(&mut self, max_bytes: usize) {
         while self.known.len() >= MAX_CACHED || self.known.values().map(|known| known.bytes).sum::<usize>() > max_bytes

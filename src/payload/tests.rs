@@ -164,14 +164,38 @@ fn a_long_chain_of_deep_references_is_read() {
     assert_eq!(parse("AVRO", r#""R0""#, &references).unwrap().decode(&[0]).unwrap(), r#"{"a":[]}"#);
 }
 
+fn record(name: &str, kinds: &[&str]) -> Source {
+    let fields = kinds.iter().enumerate().map(|(at, kind)| format!(r#"{{"name": "f{at}", "type": {kind}}}"#));
+    let fields = fields.collect::<Vec<_>>().join(", ");
+    let text = format!(r#"{{"type": "record", "name": "{name}", "namespace": "shop", "fields": [{fields}]}}"#);
+    Source { name: name.to_owned(), text }
+}
+
+#[test]
+fn a_shared_type_may_define_or_name_its_own_types() {
+    let currency = r#"{"type": "enum", "name": "Currency", "symbols": ["EUR"]}"#;
+    let (defining, naming) = (record("Money", &[currency]).text, record("Money", &[r#""shop.Currency""#]).text);
+    let references = [record("Price", &[&defining]), record("Refund", &[currency, &naming])];
+    let decoded = parse("AVRO", r#""shop.Refund""#, &references).unwrap().decode(&[0, 0]);
+    assert_eq!(decoded.unwrap(), r#"{"f0":"EUR","f1":{"f0":"EUR"}}"#);
+}
+
+#[test]
+fn what_the_avro_parser_would_copy_again_and_again_is_left_out_or_refused() {
+    let aliases: Vec<_> = (0..2_000).map(|at| format!("A{at}")).collect();
+    let text = json!({"type": "fixed", "name": "A", "size": 1, "aliases": aliases, "note": "x".repeat(200_000)});
+    let mut parts = Parts::default();
+    Schema::parse("AVRO", &text.to_string(), &[], &mut parts).unwrap();
+    assert!(parts.bytes() < 1_000, "{} bytes", parts.bytes());
+    for (levels, is_read) in [(5, true), (35, false)] {
+        let wide = record("Wide", &[r#""int""#; 5_000]).text;
+        let nested = (0..levels).fold(wide, |inner, at| record(&format!("R{at}"), &[&inner]).text);
+        assert_eq!(parse("AVRO", &nested, &[]).is_ok(), is_read, "{levels}");
+    }
+}
+
 #[test]
 fn references_may_share_a_type() {
-    let record = |name: &str, kinds: &[&str]| {
-        let fields = kinds.iter().zip('a'..).map(|(kind, field)| format!(r#"{{"name": "{field}", "type": {kind}}}"#));
-        let fields = fields.collect::<Vec<_>>().join(", ");
-        let text = format!(r#"{{"type": "record", "name": "{name}", "namespace": "shop", "fields": [{fields}]}}"#);
-        Source { name: name.to_owned(), text }
-    };
     let first = r#"{"type": "enum", "name": "Currency", "symbols": ["EUR", "USD"]}"#;
     for (second, is_read) in [
         (first, true),
@@ -184,7 +208,7 @@ fn references_may_share_a_type() {
         let decoded = parse("AVRO", &record("Order", &[r#""Price""#, r#""Refund""#]).text, &references)
             .map(|schema| schema.decode(&[0, 2]).unwrap());
         match decoded {
-            Ok(json) => assert!(is_read && json == r#"{"a":{"a":"EUR"},"b":{"a":"USD"}}"#, "{second}: {json}"),
+            Ok(json) => assert!(is_read && json == r#"{"f0":{"f0":"EUR"},"f1":{"f0":"USD"}}"#, "{second}: {json}"),
             Err(why) => {
                 assert!(!is_read && why.contains("two different definitions of shop.Currency"), "{second}: {why}")
             }

@@ -94,6 +94,8 @@ pub(in crate::cli) struct Output {
     advice: Option<String>,
     /// What standard error was told last, so that it is not told for each record.
     told: String,
+    /// Whether the search has passed over a record that it could not decode.
+    has_passed_undecoded: bool,
     /// What the last heading was for.
     heading: Option<(PartitionName, Grouping)>,
     text: Vec<u8>,
@@ -109,7 +111,17 @@ impl Output {
             Registered::Unwanted => (None, Undecoded::Raw, None),
         };
         let (search, told) = (Search::new(search), String::new());
-        Ok(Self { form, registry, search, undecoded, advice, told, heading: None, text: Vec::new() })
+        Ok(Self {
+            form,
+            registry,
+            search,
+            undecoded,
+            advice,
+            told,
+            has_passed_undecoded: false,
+            heading: None,
+            text: Vec::new(),
+        })
     }
 
     /// Prints up to `max_records` on a thread that may block. The runtime must keep running, for the registry's sake.
@@ -140,6 +152,12 @@ impl Output {
                     Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
                 };
                 if !self.search.decide(&shown).map_err(Stop::Unsearched)? {
+                    if shown.is_undecoded() && !std::mem::replace(&mut self.has_passed_undecoded, true) {
+                        warn(&format!(
+                            "records that cannot be decoded are searched as bytes, first at offset {}",
+                            record.offset
+                        ));
+                    }
                     continue;
                 }
                 self.format(piece, &shown)?;

@@ -39,7 +39,7 @@ pub struct OffsetMask {
 }
 
 /// A committed offset as consumers see it, for listings and metrics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VisibleOffset {
     /// The next offset to read, or -1 while the first commit waits for its transaction's markers.
     pub offset: Offset,

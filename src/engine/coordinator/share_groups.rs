@@ -2,6 +2,8 @@
 //!
 //! A share group has no row of its own. It exists while it has members or a window, and so after a restart only then.
 
+use std::ops::Range;
+
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::memory::{StateKind, window_bytes};
@@ -16,23 +18,20 @@ use crate::engine::group::{AnyGroup, GroupConfig};
 use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
 
 /// How far a share group has come in a partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareProgress {
     pub start: Offset,
-    /// The number of offsets above `start` that are done.
-    pub done: i64,
-    /// No offset from here on is done.
-    pub reached: Offset,
+    /// The offsets above `start` that are done. Some may be deleted, which the coordinator does not know at once.
+    pub done: Box<[Range<Offset>]>,
     pub isolation: Isolation,
 }
 
 impl ShareProgress {
     /// Counts the offsets below `end` that are not done. With the high watermark, this is the group's lag in Kafka's
     /// protocol, and every other figure derives from it.
-    pub fn lag(self, log_start: Offset, end: Offset) -> i64 {
-        // Offsets that are done and deleted must not be subtracted twice.
-        let done = self.done.min(self.reached.saturating_sub(log_start).max(0));
-        end.saturating_sub(self.start.max(log_start)).saturating_sub(done).max(0)
+    pub fn lag(&self, log_start: Offset, end: Offset) -> i64 {
+        let in_log = |offsets: &Range<Offset>| offsets.end.min(end).saturating_sub(offsets.start.max(log_start)).max(0);
+        in_log(&(self.start..end)).saturating_sub(self.done.iter().map(in_log).sum())
     }
 }
 
@@ -98,7 +97,6 @@ impl CoordinatorState {
         ShareProgress {
             start: window.start(),
             done: window.done(),
-            reached: window.end(),
             isolation: self.group_settings(id, broker).isolation,
         }
     }

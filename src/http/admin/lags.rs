@@ -187,7 +187,7 @@ fn lags(
 
 /// No transaction holds back a share group that reads uncommitted records, so its two lags are the same.
 pub(crate) fn lag_of(ends: &LogEnds, seen: &VisibleOffset) -> GroupLag {
-    let Some(progress) = seen.share else { return behind(ends, seen.offset) };
+    let Some(progress) = &seen.share else { return behind(ends, seen.offset) };
     let readable = if progress.isolation == Isolation::ReadCommitted { ends.last_stable } else { ends.high_watermark };
     let [to_stable, to_high_watermark] =
         [readable, ends.high_watermark].map(|end| progress.lag(ends.log_start, end).unsigned_abs());

@@ -23,15 +23,24 @@ const STATE: &str = r#"{"type": "enum", "name": "State", "symbols": ["OPEN", "SH
 fn answer(mut socket: TcpStream) {
     let head: Vec<_> =
         BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+    let state = |version| json!({"name": "State", "subject": "a/b", "version": version});
+    let holder = |version| json!({"name": "Holder", "subject": "holder", "version": version});
     let (status, body) = match head[0].split(' ').nth(1).unwrap() {
         _ if !head.iter().any(|line| line.ends_with("Basic bWU6c2VjcmV0")) => (401, json!({})),
-        "/api/schemas/ids/1" => {
-            (200, json!({"schema": ORDER, "references": [{"name": "State", "subject": "a/b", "version": 3}]}))
-        }
+        "/api/schemas/ids/1" => (200, json!({"schema": ORDER, "references": [state(3)]})),
         "/api/subjects/a%2Fb/versions/3" => (200, json!({"schema": STATE})),
-        "/api/schemas/ids/2" => (200, json!("<html>")),
+        "/api/schemas/ids/2" => (200, json!({"schema": "{"})),
         "/api/schemas/ids/3" => (200, json!({"schema": "x".repeat(600_000)})),
-        _ => (404, json!({})),
+        "/api/schemas/ids/5" => (200, json!({"schema": r#""Holder""#, "references": [state(3), holder(1)]})),
+        "/api/schemas/ids/6" => (200, json!({"schema": r#""Holder""#, "references": [state(3), holder(2)]})),
+        "/api/subjects/a%2Fb/versions/4" => (200, json!({"schema": STATE.replace("OPEN", "NEW")})),
+        "/api/subjects/holder/versions/1" => (200, json!({"schema": ORDER.replace("Order", "Holder")})),
+        "/api/subjects/holder/versions/2" => {
+            (200, json!({"schema": ORDER.replace("Order", "Holder"), "references": [state(4)]}))
+        }
+        path if path.starts_with("/api/proxy/") => (200, json!("<html>Please sign in</html>")),
+        path if path.starts_with("/api/wrong/") => (404, json!({"error_code": 404})),
+        _ => (404, json!({"error_code": 40403})),
     };
     let body = body.to_string();
     // The client does not read a body that is too long.
@@ -84,7 +93,7 @@ fn values_are_shown_and_searched_decoded_and_a_bad_schema_costs_only_its_own() {
         json!([shown[0]["format"], shown[0]["decoded"]["text"], shown[5]]),
         json!(["Avro", r#"{"state":"SHIPPED"}"#, null])
     );
-    for (schema, why) in shown[1..].iter().zip(["cut off", "not a schema", "too long", "does not have"]) {
+    for (schema, why) in shown[1..].iter().zip(["cut off", "cannot be read", "too long", "does not have"]) {
         assert!(schema["error"].as_str().unwrap().contains(why), "{schema}");
     }
     let asked = requests.load(Ordering::SeqCst);
@@ -133,4 +142,28 @@ fn a_search_does_not_pass_over_values_while_the_registry_is_away() {
     assert_eq!(broker.get("topics/t/records?search=shipped")["scan"]["undecoded"], 5);
     let line = format!("consume t --search shipped --schema-registry {url}");
     crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
+}
+
+#[test]
+fn a_search_does_not_take_an_answer_that_is_not_a_registrys() {
+    let (url, _) = registry();
+    let broker = with_values(None, "");
+    for (path, why) in [("proxy", "is not a schema"), ("wrong", "check its address")] {
+        let mut command = oncelog(broker.dir().path());
+        command.args(format!("consume t --bootstrap {} --search shipped", broker.address()).split(' '));
+        command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY", format!("{url}/{path}"));
+        command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_USER", "me");
+        let said = run(command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_PASSWORD", "secret"));
+        assert!(said.code == Some(1) && said.stderr.contains(why), "{said:?}");
+    }
+}
+
+#[test]
+fn references_are_read_in_their_order_and_two_versions_of_one_are_not_mixed_up() {
+    let broker = with_values(Some(&registry().0), "secret");
+    let records = [5, 6].map(|id| (None, Some(vec![0, 0, 0, 0, id, 0]))).into();
+    broker.connect().produce("t", 0, None, &Batch { records, ..Batch::plain(1) });
+    let shown = schemas(&broker);
+    assert_eq!(shown[6]["decoded"]["text"], r#"{"state":"OPEN"}"#, "{}", shown[6]);
+    assert!(shown[7]["error"].to_string().contains("two different definitions of State"), "{}", shown[7]);
 }

@@ -240,6 +240,16 @@ fn offsets_that_are_done_and_deleted_count_once_in_the_lag_and_a_command_resets_
 }
 
 #[test]
+fn offsets_that_are_done_and_deleted_hide_no_later_ones_from_the_lag() {
+    let broker = TestBroker::start();
+    let mut client = with_letters(broker.connect(), &[]);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!((worker.fetch(4), worker.ack(&[(1..=2, ACCEPT)])), (vec![(0..=3, 1)], 0));
+    assert_eq!(client.delete_records(2, "t", 0, 3), (0, 3));
+    assert_eq!(told_json(&broker, "group show g")["offsets"][0]["lag"], 1);
+}
+
+#[test]
 fn an_aborted_record_is_never_sent_back_as_a_committed_one() {
     let broker = TestBroker::start();
     let mut client = with_letters(broker.connect(), &[COPIES]);

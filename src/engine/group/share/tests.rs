@@ -214,7 +214,7 @@ proptest! {
             prop_assert_eq!(acquired, usize::from(!model.records.is_empty()), "a record is stuck");
             model.ack(0, 0, &[ACCEPT]);
         }
-        prop_assert_eq!((model.window.start(), model.window.done()), (46, 0));
+        prop_assert_eq!((model.window.start(), model.window.done().len()), (46, 0));
     }
 }
 

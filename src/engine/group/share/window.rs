@@ -201,10 +201,9 @@ impl Window {
         self.end
     }
 
-    /// Counts the offsets above the start that are done.
-    pub fn done(&self) -> i64 {
-        let done = self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done());
-        done.map(|(offsets, _)| length(&offsets)).sum()
+    /// Returns the offsets above the start that are done.
+    pub fn done(&self) -> Box<[Range<Offset>]> {
+        self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done()).map(|(offsets, _)| offsets).collect()
     }
 
     pub fn position(&self, settings: &GroupSettings) -> Position {
