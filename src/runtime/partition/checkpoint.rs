@@ -21,7 +21,7 @@ const TOTAL_FACTOR: u64 = 16;
 const MIN_SHARE_DIVISOR: u64 = 64;
 /// At this multiple of the bytes at which a recovery point is due, a partition waits until its log is on disk.
 const BLOCKING_FACTOR: u64 = 2;
-/// In cluster mode, the unverified bytes of one partition fill at most this share of the cache.
+/// In cluster mode, the unverified bytes of one partition fill at most this share of the cache, plus one turn's appends.
 const CACHE_DIVISOR: u64 = 4;
 
 /// Returns `checkpoint_bytes` for a broker in cluster mode. Opening a log reads its unverified bytes twice, and starts
@@ -91,6 +91,26 @@ impl PartitionOwner {
             || self.log.unverified_bytes() >= self.settings.unverified.threshold(self.settings.checkpoint_bytes)
     }
 
+    pub(super) fn is_far_behind(&self) -> bool {
+        self.log.unverified_bytes() / BLOCKING_FACTOR
+            >= self.settings.unverified.threshold(self.settings.checkpoint_bytes)
+    }
+
+    /// A recovery point is otherwise taken before the next write. After a burst in one turn there may be none, so the
+    /// partition is woken when the burst is on disk.
+    pub(super) fn count_unverified(&mut self, turn: &mut PartitionTurn) {
+        self.unverified.set(self.log.unverified_bytes());
+        if self.is_far_behind() {
+            turn.at_once.extend(self.wake_when_flushed());
+        }
+    }
+
+    /// Hands the message back if the log is on disk already.
+    fn wake_when_flushed(&self) -> Option<Outgoing> {
+        let wake = Outgoing::Partition(self.part, PartitionMessage::Load);
+        self.shared.flush_queue.wait(u64::try_from(self.log.next_offset()).unwrap_or(0), wake)
+    }
+
     /// Returns the messages that this turn may handle. Appends with acks=1 do not wait for the disk, so nothing else
     /// limits the unverified bytes while the journal stalls. Every message behind a postponed append is postponed too,
     /// because the order decides which transaction a batch belongs to. Their memory is that of their requests.
@@ -103,16 +123,11 @@ impl PartitionOwner {
             self.postponed = Some(postponed);
             return Vec::new();
         }
-        let threshold = self.settings.unverified.threshold(self.settings.checkpoint_bytes);
         let is_append = |message: &PartitionMessage| matches!(message, PartitionMessage::Append(_));
-        if self.log.unverified_bytes() / BLOCKING_FACTOR < threshold || !messages.iter().any(is_append) {
+        if !self.is_far_behind() || !messages.iter().any(is_append) || self.wake_when_flushed().is_some() {
             return messages;
         }
-        let (until, wake) = (self.log.next_offset(), Outgoing::Partition(self.part, PartitionMessage::Load));
-        if self.shared.flush_queue.wait(u64::try_from(until).unwrap_or(0), wake).is_some() {
-            return messages;
-        }
-        self.postponed = Some(Postponed { until, messages });
+        self.postponed = Some(Postponed { until: self.log.next_offset(), messages });
         Vec::new()
     }
 

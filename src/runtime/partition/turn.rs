@@ -111,7 +111,8 @@ impl PartitionOwner {
             )
         };
         let mut buffer = TurnBuffer::default();
-        if messages.iter().any(writes) {
+        let is_wake = |message: &PartitionMessage| matches!(message, PartitionMessage::Load);
+        if messages.iter().any(writes) || messages.iter().any(is_wake) && self.is_far_behind() {
             buffer.batches = Vec::with_capacity(messages.len().max(4));
             self.checkpoint_if_due(&mut turn)?;
         }
@@ -429,6 +430,7 @@ impl PartitionOwner {
             let needs_rows = is_transactional || turn.at_once.iter().any(is_point);
             turn.sync = Some(PendingFlush { part: self.part, job, batches, needs_rows, view });
         }
+        self.count_unverified(turn);
         self.finish(buffer, turn);
     }
 

@@ -137,6 +137,19 @@ fn a_stalled_journal_stops_appends_at_the_bound_and_loses_none() {
 }
 
 #[test]
+fn a_burst_in_one_turn_gets_its_recovery_point_without_another_write() {
+    let mut harness = harness();
+    let p = harness.topic("t", 1)[0];
+    harness.warm(&[p]);
+    (0..60).for_each(|_| _ = harness.send_plain("v", p));
+    harness.turn_part(p);
+    assert_eq!(harness.log_end(p), 60);
+    assert!(unverified(&harness) > 4 * ONE_MAY, "the total does not have the last write");
+    harness.run_until_idle();
+    assert_eq!(unverified(&harness), 0);
+}
+
+#[test]
 fn what_waits_for_a_stalled_journal_keeps_its_order_and_is_answered() {
     for outcome in [Some(Outcome::Commit), Some(Outcome::Abort), None] {
         let mut harness = harness();
