@@ -607,6 +607,13 @@ def racks(chart: helm.Chart) -> None:
         found = [it.get("valueFrom", it.get("value")) for it in broker["env"] if it["name"] == "ONCELOG_CLUSTER__RACK"]
         if found != expected:
             wrong(f"{values} and {settings} give the rack {found}")
+    # These variables may have a rack, which only a label that was asked for replaces.
+    for values, count in (({}, 0), ({"rackLabel": "row"}, 1)):
+        given = three()
+        given |= {"cluster": given["cluster"] | values, "extraEnvFrom": [{"secretRef": {"name": "more"}}]}
+        broker = render(chart, given)[0]["statefulset.yaml"][0]["spec"]["template"]["spec"]["containers"][0]
+        if [it["name"] for it in broker["env"]].count("ONCELOG_CLUSTER__RACK") != count:
+            wrong(f"{values} with extraEnvFrom do not give {count} racks")
 
 
 def overrides(chart: helm.Chart) -> None:

@@ -223,7 +223,7 @@ cluster:
     caKey: ca.crt
   # Consumers with a broker's rack as their client.rack read from it. Each broker takes this name, or else the value of this
   # label of its Pod, which Kubernetes 1.35 and later copy from the node.
-  # The label is not used if config or extraEnv has a rack, or if extraEnvFrom, which may have one, is set.
+  # The label is not used if config or extraEnv has a rack. The default label is not used with extraEnvFrom, which may have one.
   rack: ""
   rackLabel: topology.kubernetes.io/zone
   # The cache's size, in Mi or Gi. The node must have that much free. The emptyDir's limit is twice this plus 1Gi.

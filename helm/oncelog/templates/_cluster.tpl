@@ -95,7 +95,8 @@ secrets:
   bucket-ca: {secretName: {{ quote . }}, items: [{key: {{ $bucket.caKey | default "ca.crt" | quote }}, path: ca.crt}]}
   {{- end }}
 env:
-  {{- $rackLabel := dig "rackLabel" "topology.kubernetes.io/zone" $given }}
+  {{- $zoneLabel := "topology.kubernetes.io/zone" }}
+  {{- $rackLabel := dig "rackLabel" $zoneLabel $given }}
   {{- $hasRack := $config.rack }}
   {{- range .Values.extraEnv }}
     {{- $hasRack = or $hasRack (regexMatch "(CLUSTER__|BROKER_)RACK$" .name) }}
@@ -104,7 +105,7 @@ env:
     {{- fail "cluster.rack would compete with the rack in config.cluster or extraEnv: remove one of them" }}
   {{- else if $given.rack }}
   - {name: ONCELOG_CLUSTER__RACK, value: {{ quote $given.rack }}}
-  {{- else if and $rackLabel (include "oncelog.several" .) (not $hasRack) (not .Values.extraEnvFrom) }}
+  {{- else if and $rackLabel (include "oncelog.several" .) (not $hasRack) (or (not .Values.extraEnvFrom) (ne $rackLabel $zoneLabel)) }}
   # The broker ignores the empty value that a missing label gives.
   - {name: ONCELOG_CLUSTER__RACK, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $rackLabel | quote }}}}}
   {{- end }}
