@@ -354,7 +354,8 @@ impl Broker {
     }
 
     /// Reports a read error. Damage is logged only once per partition, because clients keep retrying. In cluster
-    /// mode, a read whose download has not ended yet gives `RequestTimedOut`.
+    /// mode, a read whose download has not ended yet gives `RequestTimedOut`. A follower leaves it to the leader, which
+    /// may have the records or reach the bucket.
     pub(super) fn unreadable(&self, part: PartitionId, from: Offset, error: StoreError) -> Refusal {
         match error {
             // These errors are temporary and do not indicate damage.
@@ -363,7 +364,7 @@ impl Broker {
                 if before.saturating_add(1).is_power_of_two() {
                     tracing::warn!(part = part.0, why, before, "a read is refused for now");
                 }
-                if self.is_in_cluster() {
+                if self.is_in_cluster() && self.followed().is_none() {
                     return Refusal::RequestTimedOut;
                 }
             }

@@ -144,7 +144,7 @@ pub(crate) fn large() -> Batch {
 }
 
 /// Waits for a checkpoint whose cut is after this call.
-fn await_checkpoint(broker: &TestBroker) {
+pub(crate) fn await_checkpoint(broker: &TestBroker) {
     let (running, objects) = (broker.running(), Arc::new(broker.back_ends.objects.clone()));
     let (bucket, position) = (
         Bucket::new(objects, &running.broker.identity().cluster_id),

@@ -9,7 +9,9 @@ use super::read::FetchData;
 use crate::api::{Call, Ctx};
 use crate::config::Reads;
 use crate::engine::Refusal;
-use crate::engine::fetch::replicas::{MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, refusal_on_follower};
+use crate::engine::fetch::replicas::{
+    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, refusal_on_follower,
+};
 use crate::runtime::cluster::Description;
 use crate::runtime::partition::published::{Availability, Published};
 
@@ -35,14 +37,17 @@ pub(super) fn nodes_for(ctx: &Ctx, call: &Call, rack: &str) -> Vec<i32> {
 /// on any other is the leader's.
 pub(super) fn redirect(ctx: &Ctx, call: &Call, nodes: &[i32], targets: &[FetchTarget], states: &mut [TargetState]) {
     let elsewhere = |target: &FetchTarget, state: &TargetState| {
-        let (part, TargetState::Valid { bounds, isolation, .. }) = (target.part()?, *state) else { return None };
+        let (part, TargetState::Valid { bounds, from, isolation }) = (target.part()?, *state) else { return None };
         let node = chosen(nodes, part).filter(|node| *node != ctx.broker.identity().node_id)?;
-        Some((part, TargetState::Elsewhere { bounds, node, isolation }))
+        Some((
+            Elsewhere { part, offset: from, has_records: state.has_records() },
+            TargetState::Elsewhere { bounds, node, isolation },
+        ))
     };
     let moves: Vec<_> = targets.iter().zip(&*states).map(|(target, state)| elsewhere(target, state)).collect();
-    let parts = || moves.iter().flatten().map(|(part, _)| *part);
-    if call.peer.state.sent_away.lock().redirects(parts(), ctx.broker.clock().mono_ms()) {
-        ctx.broker.metrics().reads_redirected(parts().count());
+    let parts: Vec<_> = moves.iter().flatten().map(|(part, _)| *part).collect();
+    if call.peer.state.sent_away.lock().redirects(&parts, ctx.broker.clock().mono_ms()) {
+        ctx.broker.metrics().reads_redirected(parts.len());
         states.iter_mut().zip(&moves).for_each(|(state, moved)| *state = moved.map_or(*state, |(_, moved)| moved));
     }
 }

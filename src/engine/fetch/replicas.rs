@@ -1,6 +1,6 @@
 //! Fetch from followers (KIP-392): which broker should serve a consumer, and what a follower may tell it.
 
-use crate::engine::{PartitionId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::known_bugs::{Bug, is_in};
 
 /// The first version of Fetch with a rack and a preferred replica.
@@ -12,6 +12,9 @@ pub const MAX_LAG_MS: i64 = 1_000;
 const SPARED_MS: i64 = 2_000;
 const MAX_SPARED_MS: i64 = 128_000;
 const SOON_MS: i64 = 15_000;
+/// A consumer that comes back without having read anything is served this many times as long as it was away. It may have
+/// waited for a follower that drops its packets.
+const FRUITLESS_FACTOR: i64 = 4;
 
 /// A broker that can serve the consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,14 +44,30 @@ pub struct SentAway {
     sent_mono_ms: i64,
     /// When it was last spared, and for how long.
     spared: Option<(i64, i64)>,
+    /// One of the partitions that were sent away last, and the consumer's offset then.
+    witness: Option<(PartitionId, Offset)>,
+}
+
+/// A partition of a request that belongs on a follower.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Elsewhere {
+    pub part: PartitionId,
+    pub offset: Offset,
+    pub has_records: bool,
 }
 
 impl SentAway {
     /// Returns whether the partitions of one request that belong on followers are sent there.
-    pub fn redirects(&mut self, parts: impl Iterator<Item = PartitionId>, mono_ms: i64) -> bool {
-        let bit = |part: PartitionId| 1_u128.rotate_left(u32::try_from(part.0.rem_euclid(128)).unwrap_or(0));
-        let bits = parts.map(bit).fold(0, |all, one| all | one);
-        let (has_come_back, is_soon) = (self.bits & bits != 0, mono_ms.saturating_sub(self.sent_mono_ms) < SOON_MS);
+    pub fn redirects(&mut self, parts: &[Elsewhere], mono_ms: i64) -> bool {
+        let bit = |it: &Elsewhere| 1_u128.rotate_left(u32::try_from(it.part.0.rem_euclid(128)).unwrap_or(0));
+        let (bits, away_ms) =
+            (parts.iter().map(bit).fold(0, |all, one| all | one), mono_ms.saturating_sub(self.sent_mono_ms));
+        let (has_come_back, is_soon) = (self.bits & bits != 0, away_ms < SOON_MS);
+        let back = parts.iter().find(|it| self.witness.is_some_and(|(part, _)| part == it.part));
+        let then = self.witness.take_if(|_| back.is_some());
+        if !is_soon && back.is_some_and(|it| it.has_records && then == Some((it.part, it.offset))) {
+            self.spared = Some((mono_ms, away_ms.saturating_mul(FRUITLESS_FACTOR).min(MAX_SPARED_MS)));
+        }
         self.bits &= !bits;
         if bits == 0 || self.spared.is_some_and(|(since, ms)| mono_ms < since.saturating_add(ms)) {
             return false;
@@ -58,6 +77,7 @@ impl SentAway {
             return false;
         }
         (self.bits, self.sent_mono_ms) = (self.bits | bits, mono_ms);
+        self.witness = parts.iter().max_by_key(|it| it.has_records).map(|it| (it.part, it.offset));
         true
     }
 }
@@ -71,7 +91,7 @@ pub fn refusal_on_follower(refusal: Refusal) -> Refusal {
 
 #[cfg(test)]
 mod tests {
-    use super::{PartitionId, Replica, SentAway, candidates, chosen};
+    use super::{Elsewhere, PartitionId, Replica, SentAway, candidates, chosen};
 
     #[test]
     fn a_rack_goes_before_spreading() {
@@ -98,7 +118,19 @@ mod tests {
         let soon = [(62_001, 2, false), (66_000, 2, false), (66_001, 2, true)];
         let late = [(90_000, 2, false), (92_000, 2, true)];
         for (mono_ms, part, redirects) in first.into_iter().chain(soon).chain(late) {
-            assert_eq!(sent.redirects([PartitionId(part)].into_iter(), mono_ms), redirects, "at {mono_ms} ms");
+            let asked = Elsewhere { part: PartitionId(part), offset: mono_ms, has_records: true };
+            assert_eq!(sent.redirects(&[asked], mono_ms), redirects, "at {mono_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_consumer_that_has_waited_in_vain_is_served_for_longer_than_that() {
+        for (offset, has_records, spared_ms) in [(7, true, 120_000), (8, true, 2_000), (7, false, 2_000)] {
+            let (mut sent, part) = (SentAway::default(), PartitionId(1));
+            assert!(sent.redirects(&[Elsewhere { part, offset: 7, has_records: true }], 0));
+            let back = [30_000, 29_999 + spared_ms, 30_000 + spared_ms]
+                .map(|mono_ms| sent.redirects(&[Elsewhere { part, offset, has_records }], mono_ms));
+            assert_eq!(back, [false, false, true], "{offset} {has_records}");
         }
     }
 }

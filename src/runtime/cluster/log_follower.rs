@@ -135,7 +135,8 @@ impl OpenLog {
 
     /// Every batch of a view is confirmed, so its end is the high watermark.
     fn published(&self, row: &PartitionRow) -> Published {
-        let (start, end) = (row.log_start, self.log.next_offset());
+        // The row can be newer than an outdated view.
+        let (start, end) = (row.log_start.min(self.log.next_offset()), self.log.next_offset());
         let last_stable = self.producers.engine.first_unstable().map_or(end, |first| first.max(start).min(end));
         Published::open(start, end, last_stable, None)
     }

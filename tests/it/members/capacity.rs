@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric};
 use crate::broker::TestBroker;
+use crate::cluster::await_checkpoint;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{Fetched, Isolation, fetch_request};
@@ -110,6 +111,24 @@ fn a_follower_that_cannot_download_the_newest_records_sends_its_consumers_back()
     assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);
     let request = in_rack("r2", "t", 1, ReadCommitted).with_max_wait_ms(100);
     eventually("a refusal", || (Fetched::of(&reader.call(12, &request)).code == NOT_LEADER).then_some(()));
+}
+
+#[test]
+fn a_follower_that_cannot_download_old_records_sends_their_consumers_back() {
+    // With this cache the log gets a recovery point, so that opening it reads only its end.
+    let leader =
+        leader(|config| (config.cluster.database_bytes_per_second, config.cluster.cache_bytes) = (0, Some(32 << 20)));
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    (0..30).for_each(|_| assert_eq!(client.produce("t", 0, None, &large("a")).code, 0));
+    await_checkpoint(&leader);
+    let objects = Arc::new(leader.back_ends.objects.fork());
+    let back_ends = BackEnds { objects: Arc::clone(&objects) as _, ..leader.back_ends.connect() };
+    let follower = follower_on(&leader, 2, back_ends, |_| {});
+    assert_eq!(same_answer(&leader, &follower, 29, ReadCommitted).batches().len(), 1);
+    objects.set_away(true);
+    let answer = Client::connect(follower.kafka).call(12, &in_rack("r2", "t", 14, ReadCommitted));
+    assert_eq!(Fetched::of(&answer).code, NOT_LEADER);
 }
 
 #[test]

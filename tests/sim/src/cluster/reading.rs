@@ -85,6 +85,7 @@ impl Cluster {
         };
         check_position_of_leader(&shared, harness.published(part));
         let Published { log_start, high_watermark, .. } = shared.published();
+        assert!(log_start <= high_watermark, "a follower's log starts at {log_start}, beyond its end");
         let back = if self.dice.once_in(3) { high_watermark - log_start } else { SPAN / 2 };
         let from = (high_watermark - self.dice.ms(back + 1)).max(log_start);
         // A bucket or a cache that fails costs the consumer a request.
