@@ -152,12 +152,7 @@ impl Output {
                     Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
                 };
                 if !self.search.decide(&shown).map_err(Stop::Unsearched)? {
-                    if shown.is_undecoded() && !std::mem::replace(&mut self.has_passed_undecoded, true) {
-                        warn(&format!(
-                            "records that cannot be decoded are searched as bytes, first at offset {}",
-                            record.offset
-                        ));
-                    }
+                    self.pass_over(&shown);
                     continue;
                 }
                 self.format(piece, &shown)?;
@@ -171,6 +166,15 @@ impl Output {
         self.write()?;
         printed.next = printed.next.max(end);
         Ok(())
+    }
+
+    fn pass_over(&mut self, shown: &Shown<'_>) {
+        if shown.is_undecoded() && !std::mem::replace(&mut self.has_passed_undecoded, true) {
+            warn(&format!(
+                "records that cannot be decoded are searched as bytes, first at offset {}",
+                shown.record.offset
+            ));
+        }
     }
 
     fn write(&mut self) -> io::Result<()> {
