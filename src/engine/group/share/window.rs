@@ -196,11 +196,6 @@ impl Window {
         Self { runs, end: end.min(self.end), at_wall_ms: self.at_wall_ms, given_up: Arc::clone(&self.given_up) }
     }
 
-    /// No offset from here on was ever delivered.
-    pub fn end(&self) -> Offset {
-        self.end
-    }
-
     /// Returns the offsets above the start that are done.
     pub fn done(&self) -> Box<[Range<Offset>]> {
         self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done()).map(|(offsets, _)| offsets).collect()
