@@ -45,6 +45,14 @@ pub enum Bug {
     OldGenerationRead,
     /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
     AbortedBatchRepeated,
+    /// After a restore, transactional ids keep their producers and their open transactions.
+    RestoreKeepsProducers,
+    /// After a restore, transactional ids get their next epoch instead of a new producer id.
+    RestoreOnlyRaisesEpoch,
+    /// After a restore, groups keep their members.
+    RestoreKeepsMembers,
+    /// Producer ids continue from the stored end, although the rows may be an old copy.
+    ProducerIdRepeated,
     /// A partition that cannot be opened reports every seal at offset 0, so its marker is skipped.
     UnopenedSealedAtZero,
     /// A flush of the whole file system is trusted although an earlier one failed.
@@ -161,6 +169,14 @@ pub const ALL: [(Bug, &str); 20] = [
     (Bug::OldRowsOverNew, "old-rows-over-new"),
     (Bug::OldGenerationRead, "old-generation-read"),
     (Bug::AbortedBatchRepeated, "aborted-batch-repeated"),
+];
+
+/// The bugs that restores under living clients must show, on one node and in a cluster.
+pub const OF_RESTORES: [(Bug, &str); 4] = [
+    (Bug::RestoreKeepsProducers, "restore-keeps-producers"),
+    (Bug::RestoreOnlyRaisesEpoch, "restore-only-raises-epoch"),
+    (Bug::RestoreKeepsMembers, "restore-keeps-members"),
+    (Bug::ProducerIdRepeated, "producer-id-repeated"),
 ];
 
 /// The bugs that take a failure for an answer, which the simulator's sweep must find.

@@ -121,9 +121,9 @@ fn run() -> Result<(), Failure> {
         Command::Backup(args) => back_up(&args, &flags),
         Command::Restore(args) => {
             let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;
-            let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
-            print(backup::restore(&args.backup, &data_dir, old, args.even_damaged, &verify::damage_in))
+            print(backup::restore(&args, &data_dir, &verify::damage_in))
         }
+        Command::MarkRestored(args) => print(backup::mark_restored(&data_dir(args.dir.as_deref(), &flags)?)),
         Command::Import(args) => print(args.run(&load(&flags)?.config)),
         Command::Produce(args) => print(args.run()),
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),

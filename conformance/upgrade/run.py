@@ -38,6 +38,12 @@ def is_first_release(program: pathlib.Path) -> bool:
     return "storage.journal_bytes" not in command(program, "config")
 
 
+def restore_as_final(program: pathlib.Path, backup: pathlib.Path, data: pathlib.Path) -> None:
+    """The releases without the flag never fence."""
+    flags = ["--final"] if "--final" in command(program, "restore", "--help") else []
+    command(program, "restore", backup, data, *flags)
+
+
 class Broker(launch.Broker):
     """One data directory and one address, which the releases take turns to serve."""
 
@@ -143,7 +149,7 @@ class Run:
         self.broker.kill()
         shutil.rmtree(self.broker.data)
         command(restorer, "verify", backup)
-        command(restorer, "restore", backup, self.broker.data)
+        restore_as_final(restorer, backup, self.broker.data)
         self.opens_whole(restorer, what)
         shutil.rmtree(backup)
 
@@ -164,7 +170,7 @@ class Run:
         shutil.rmtree(broker.data)
         command(new, "cluster", "export", backup, environment=cluster)
         restorer = new if is_first_release(old) else old
-        command(restorer, "restore", backup, broker.data)
+        restore_as_final(restorer, backup, broker.data)
         broker.environment = single
         self.opens_whole(old, "leader killed, exported, old opens")
         shutil.rmtree(backup)

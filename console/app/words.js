@@ -126,5 +126,6 @@ export const FENCINGS = {
   InitProducerId: ['taken over', 'Another producer called initTransactions with this id. If two instances run, their ids are not unique.'],
   TimeoutBump: ['timed out', 'The transaction outlived its timeout, and the broker aborted it.'],
   Admin: ['by an operator', 'Somebody ended the transaction or fenced the id.'],
+  Restore: ['restored', 'The broker started on restored data, which may lack what this producer had written. It needs a new producer.'],
   StaleEpoch: ['tried again', 'A producer that had been fenced before sent something. See the fencing before it.'],
 };

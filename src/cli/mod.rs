@@ -88,6 +88,8 @@ pub enum Command {
     Backup(backup::Backup),
     /// Restore a backup into an empty data directory
     Restore(backup::Restore),
+    /// Mark a volume snapshot or a copy that was put back, so that its broker fences the clients of the time that is lost
+    MarkRestored(backup::MarkRestored),
     /// Copy a running Kafka into a data directory, with its offsets, groups, transactional ids, ACLs and quotas
     Import(import::Import),
     /// Show and check a cluster, move its lead, upgrade and restore it

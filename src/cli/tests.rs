@@ -58,6 +58,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         }
         Command::Backup(args) => format!("backup {}{}", args.target.display(), list(args.admin.as_slice())),
         Command::Restore(args) => format!("restore {} {:?}", args.backup.display(), args.data_dir),
+        Command::MarkRestored(args) => format!("mark-restored {:?}", args.dir),
         Command::Topic(args) => {
             format!("topic{}{} {:?}", list(&args.broker.bootstrap), json(args.json), args.subcommand)
         }
@@ -152,6 +153,7 @@ const VALID: &[(&[&str], &str)] = &[
     (&["doctor", "--bootstrap", "a:1", "--transaction", "--transaction"], "doctor a:1 30s transaction"),
     (&["repair", "d", "--from", "b", "--dry-run"], "repair Some(\"d\") Some(\"b\") false [] [] true"),
     (&["repair", "--give-up", "--commit", "t-0:7"], "repair None None true [(\"t-0\", 7)] [] false"),
+    (&["mark-restored", "/data"], "mark-restored Some(\"/data\")"),
     (&["verify"], "verify None"),
     (&["verify", "/backup", "--json"], "verify Some(\"/backup\") json"),
     (&["verify", "--accept-copy", "--even-damaged", "copy"], "verify Some(\"copy\") accept damaged"),
@@ -238,6 +240,8 @@ const INVALID: &[(&[&str], &str)] = &[
     (&["serve", "--bootstrap", "a:1"], "--bootstrap"),
     (&["--bootstrap", "a:1", "doctor"], "--bootstrap"),
     (&["verify", "--even-damaged"], "--accept-copy"),
+    (&["verify", "--final"], "--accept-copy"),
+    (&["restore", "backup", "--final", "--even-damaged"], "--final"),
     (&["repair", "--abort", "t-0:7"], "--give-up"),
     (&["repair", "--give-up", "--abort", "t-0"], "payments-0:120"),
     (&["demo", "--seconds", "1"], "--bootstrap"),

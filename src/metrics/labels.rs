@@ -156,6 +156,8 @@ labels! {
         IdExpired = "id_expired",
         /// An operator aborted the transaction or fenced the producer.
         Admin = "admin",
+        /// A restore aborted the transaction, or a producer from before the restore came back.
+        Restore = "restore",
     }
 
     /// The state of the previous client when a transactional id is taken over.

@@ -51,6 +51,7 @@ pub mod readable;
 pub mod readiness;
 pub mod recovery;
 pub mod response_memory;
+pub mod restored;
 pub mod retention;
 pub mod rounds;
 pub mod router;

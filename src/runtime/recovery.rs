@@ -1,6 +1,6 @@
 //! Partition recovery, a step of `server::startup` that runs before any request is read.
 //!
-//! It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
+//! After a restore it first fences all clients (`restored.rs`). It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
 //! The ordinary partition owners do the writing.
 
 use std::sync::Arc;
@@ -20,14 +20,17 @@ use crate::runtime::partition::published::{Availability, OldestOpen, Published, 
 use crate::runtime::partition::turn::Phase;
 use crate::runtime::partition::{PartitionOwner, PartitionSettings};
 use crate::runtime::partitions::{MarkerBacklog, Partitions};
+use crate::runtime::restored::{StoreRows, commit, fence_clients};
+use crate::store::disk::Disk;
 use crate::store::journal::ReplayedLog;
-use crate::store::{StoreError, parallel};
+use crate::store::{StoreError, parallel, restored};
 
 /// The inputs of partition recovery.
 pub struct PartitionRecovery<'a> {
-    /// The loaded state. The caller stores the rows that recovery changes, and then calls
-    /// [`record_reconciled`](crate::store::this_boot::ThisBoot::record_reconciled).
+    /// The loaded state. All that recovery changes in it is stored when it returns.
     pub coordinator: &'a mut CoordinatorState,
+    pub store: StoreRows<'a>,
+    pub disk: &'a dyn Disk,
     pub settings: &'a PartitionSettings,
     /// Whether the previous process shut down cleanly.
     pub clean: bool,
@@ -56,9 +59,25 @@ impl PartitionRecovery<'_> {
     /// Recovers the partitions that may have unfinished transactions, and adds all others unopened.
     ///
     /// # Errors
-    /// Only `Broken`. A damaged partition is quarantined. On a full disk, a partition stays out of service until its
-    /// pending markers are written.
+    /// Those of storing rows, and `Broken`. A damaged partition is quarantined. On a full disk, a partition stays out of
+    /// service until its pending markers are written.
     pub fn run(mut self, partitions: &Partitions) -> Result<(), StoreError> {
+        let is_restored = restored::is_marked(self.disk)?;
+        if is_restored || !self.settings.starts.is_first() {
+            self.coordinator.skip_producer_ids(self.now);
+        }
+        if is_restored {
+            fence_clients(self.coordinator, self.store, &self.settings.events, self.now)?;
+        }
+        self.recover(partitions)?;
+        commit(self.coordinator, self.store)?;
+        if is_restored {
+            restored::unmark(self.disk)?;
+        }
+        Ok(())
+    }
+
+    fn recover(&mut self, partitions: &Partitions) -> Result<(), StoreError> {
         let mut recovered = self.open(partitions)?;
         if !self.clean {
             let (opened, damaged) = (recovered.opened.len(), recovered.damaged.len());
@@ -233,7 +252,11 @@ impl PartitionRecovery<'_> {
                 Reconciled::Known | Reconciled::Reopened => continue,
                 Reconciled::Orphan { marker } => marker,
             };
-            self.settings.events.emit(&Event::Orphan { producer, part, durability: self.settings.config.durability });
+            // A snapshot can lack the row that added the partition, and the producer's id has been replaced since.
+            if !self.coordinator.is_from_before_restore(producer) {
+                let durability = self.settings.config.durability;
+                self.settings.events.emit(&Event::Orphan { producer, part, durability });
+            }
             let (number, request) = orphan_marker(marker, self.settings.incarnation);
             recovered.write_marker(number, part, request, self.now, partitions)?;
         }

@@ -7,8 +7,9 @@
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
 //! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
 //! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
-//! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, the logs
-//!    that may hold unfinished transactions are opened. Pending markers are written, orphans are aborted and grants
+//! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, all
+//!    clients are fenced if the data was restored, and the logs that may hold unfinished transactions are opened.
+//!    Pending markers are written, orphans are aborted and grants
 //!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
 //! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
@@ -46,6 +47,7 @@ use crate::config::{Config, Durability, ListenerName, MarkerSync};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::coordinator::CoordinatorState;
 use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::partition_dir;
@@ -84,6 +86,9 @@ use crate::wire::Api;
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
+/// How many times to retry a commit that a cluster's store is too busy for.
+const BUSY_TRIES: u32 = 600;
+const BUSY_PAUSE: Duration = Duration::from_millis(100);
 
 /// What a startup and its process tell each other.
 #[derive(Default)]
@@ -428,6 +433,8 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
     let sources = PartitionSources { disk: Arc::clone(&disk), defaults, clean: boot.clean };
     let recovery = PartitionRecovery {
         coordinator: &mut state,
+        store: &mut |rows| commit_at_startup(&mut *store, rows, config).and_then(|()| flush_rows()),
+        disk: &*disk,
         settings: &part_settings,
         clean: boot.clean,
         source: &|_, row| sources.of(&catalog, row),
@@ -436,12 +443,19 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
     };
     span.in_scope(|| recovery.run(&partitions)).inspect_err(failed)?;
     drop(span);
-    if !state.rows().is_empty() {
-        store.commit(state.rows()).and_then(|_| flush_rows()).inspect_err(failed)?;
-    }
-    state.commit();
     part_settings.this_boot.record_reconciled().inspect_err(failed)?;
     Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })
+}
+
+/// A cluster refuses commits while its replica of `meta.db` is behind, as it can be when a restore changes every row.
+fn commit_at_startup(store: &mut dyn CoordinatorStore, rows: &Rows, config: &Config) -> Result<(), StoreError> {
+    for _ in 0..BUSY_TRIES {
+        match store.commit(rows) {
+            Err(StoreError::Busy(_)) if config.cluster.is_enabled => std::thread::sleep(BUSY_PAUSE),
+            committed => return committed.map(drop),
+        }
+    }
+    store.commit(rows).map(drop)
 }
 
 fn replay_journal(

@@ -17,6 +17,7 @@ pub mod meta;
 pub mod names;
 pub mod os_disk;
 pub mod parallel;
+pub mod restored;
 pub mod scrub_checkpoint;
 pub mod space;
 pub mod this_boot;

@@ -29,6 +29,8 @@ pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
 /// Exists until `oncelog import` has made its last pass, and names the source.
 pub const IMPORT_UNFINISHED: &str = "import.unfinished";
+/// An empty directory that marks data which a restore may have taken back in time. See [`super::restored`].
+pub const RESTORED: &str = "restored";
 /// The folder with all that a broker in cluster mode keeps. Every startup empties it.
 pub const CACHE: &str = "cache";
 /// What a directory may hold although no broker has served from it.

@@ -94,7 +94,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     assert_eq!(client.produce("later", 0, None, &Batch::plain(1)).code, 0);
     assert_eq!(client.delete_topic("t"), 0);
 
-    well(&["restore", text(&backup), text(&first)]);
+    well(&["restore", text(&backup), text(&first), "--final"]);
     let restored = on(&first);
     let mut client = restored.connect();
     let of = |id: &str, numbers: &[i32]| -> Vec<String> {
@@ -103,7 +103,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     assert_eq!(client.read_all("t", 0, COMMITTED), of("a", &[0, 2, 3, 5]));
     assert_eq!(client.offset_fetch("a", "t", 0, true), (0, 5));
     assert!(client.read_all("later", 0, COMMITTED).is_empty());
-    // The transaction is still open after the restore, and its producer can continue it.
+    // The transaction is still open after a final move, and its producer can continue it.
     client.end_txn_surely(b.0, b.1, true);
     transaction(&mut client, a, 6, Some(true));
     assert_eq!(client.read_all("t", 0, COMMITTED), [of("a", &[0, 2, 3, 5]), of("b", &[0]), of("a", &[6])].concat());

@@ -29,6 +29,7 @@ const LOCAL: &[(&str, &[&str])] = &[
         &[
             "backup::",
             "repair::",
+            "restored::",
             "verify::a_backup",
             "compaction::no_segment_is_replaced_during_a_backup",
             "compaction::the_latest_committed_value_stays",
@@ -82,7 +83,7 @@ impl MemBackEnds {
         BackEnds { connect: Arc::new(move || Box::new(journal.clone())), objects: Arc::new(self.objects.clone()) }
     }
 
-    fn setup(&self, dir: &TempDir) -> Setup {
+    pub(crate) fn setup(&self, dir: &TempDir) -> Setup {
         self.connect().setup(&config(dir), dir.path(), &Clock::system()).unwrap()
     }
 }

@@ -45,6 +45,7 @@ mod recovery;
 mod recreated;
 mod released;
 mod repair;
+mod restored;
 mod retention;
 mod rounds;
 mod scrub;

@@ -1,7 +1,6 @@
 //! A single node's data moves into a cluster and out again. The first broker is the single node, and the second the cluster's.
 
 use std::path::Path;
-use std::time::Duration;
 
 use super::fixture::{Cluster, LEASE};
 use super::records::Bulk;
@@ -125,21 +124,19 @@ fn move_out(cluster: &mut Cluster<'_>, bulk: &mut Bulk) {
 
     let committed = cluster.pairs.committed.clone();
     for (backup, least, most) in [(early, at_checkpoint.len(), at_checkpoint.len()), (busy, before, committed.len())] {
-        start_on(cluster, &backup);
-        // The export may have an open transaction.
-        cluster.pairs.init("quick", Duration::from_secs(60));
+        start_on(cluster, &backup, &[]);
         let shown = cluster.pairs.shown();
         assert!(committed.starts_with(&shown) && (least..=most).contains(&shown.len()), "{backup:?}: {shown:?}");
     }
-    start_on(cluster, &last);
+    start_on(cluster, &last, &["--final"]);
     assert_eq!(settings_of(cluster, 0), settings);
     cluster.pairs.commit(&open);
     cluster.pairs.check();
     bulk.check();
 }
 
-fn start_on(cluster: &mut Cluster<'_>, backup: &Path) {
+fn start_on(cluster: &mut Cluster<'_>, backup: &Path, flags: &[&str]) {
     cluster.nodes[0].destroy();
-    cluster.nodes[0].output(&["restore", text(backup)], 0);
+    cluster.nodes[0].output(&[&["restore", text(backup)], flags].concat(), 0);
     cluster.lead(0);
 }

@@ -12,7 +12,7 @@ use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
 use crate::store::names::{
-    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, STOPPED, THIS_BOOT, UNUSED, partition_file, root_file,
+    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT, UNUSED, partition_file, root_file,
 };
 use crate::store::os_disk::OsDisk;
 
@@ -89,7 +89,7 @@ fn is_broker_data(path: &Path, name: &str) -> io::Result<bool> {
     if !kind.is_dir() {
         return Ok(root_file(name).is_some());
     }
-    if !is_partition(name) && !is_deleted_dir(name) {
+    if !is_partition(name) && !is_deleted_dir(name) && name != RESTORED {
         return Ok(false);
     }
     for entry in std::fs::read_dir(path)? {

@@ -8,12 +8,14 @@ use clap::Args;
 use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{clear, refuse_backup};
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
+use super::mark::{declared, effect_on_clients, mark};
 use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
 use crate::store::names::{LOCK, RESTORE_UNFINISHED, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
+use crate::store::restored::Completeness;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
@@ -30,26 +32,25 @@ pub struct Restore {
     /// Restore a partition's files even if they have changed since the backup, so that they can be repaired
     #[arg(long, conflicts_with = "replace")]
     pub even_damaged: bool,
+    /// Fence no client, because nothing was acknowledged after the backup was taken
+    #[arg(long = "final", conflicts_with = "even_damaged")]
+    pub is_final: bool,
 }
 
 /// What a restore does with a broker's existing data in the destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OldData {
+pub(super) enum OldData {
     /// The restore is refused.
     Keep,
     /// The data is removed after the backup has been verified.
     Replace,
 }
 
-/// Copies the backup to `data_dir` and returns a summary to print. The directory must be empty unless `old` allows its
-/// data to be replaced. With `even_damaged`, a partition's file need not match its checksum.
-pub fn restore(
-    backup: &Path,
-    data_dir: &Path,
-    old: OldData,
-    even_damaged: bool,
-    find_damage: FindDamage<'_>,
-) -> Result<String, String> {
+/// Copies the backup to `data_dir` and returns a summary to print.
+pub fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'_>) -> Result<String, String> {
+    let backup = args.backup.as_path();
+    let old = if args.replace { OldData::Replace } else { OldData::Keep };
+    let completeness = declared(args.is_final);
     let interrupted = interruptible()?;
     let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
     let manifest = Manifest::read(&from, backup)?;
@@ -62,17 +63,8 @@ pub fn restore(
     // A checksum in the manifest only proves that a file is as it was copied, and it may have been damaged by then.
     let damage = find_damage(backup)?.join("\n");
     stop()?;
-    match old {
-        OldData::Keep | OldData::Replace if damage.is_empty() => {}
-        OldData::Keep => {
-            print_progress(&format!("the backup is damaged, so run `oncelog repair` afterwards:\n{damage}"))
-        }
-        OldData::Replace => {
-            return Err(format!(
-                "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory with --even-damaged, and run \
-                 `oncelog repair` there"
-            ));
-        }
+    if !damage.is_empty() {
+        tolerate(&damage, old, completeness)?;
     }
     let label = data_dir.display();
     let failed = |error: io::Error| format!("{label}: {error}");
@@ -94,20 +86,38 @@ pub fn restore(
             create_as_private(&backup.join(&file.path), &data_dir.join(&file.path))?;
         }
         // `oncelog repair` can mend a partition's file, but only in a restored directory.
-        let is_excused = even_damaged && file.path.contains('/');
+        let is_excused = args.even_damaged && file.path.contains('/');
         let file = BackupFile { crc32c: file.crc32c.filter(|_| !is_excused), ..file.clone() };
         restore_file(&from, &to, &file, owner, &stop)?;
+    }
+    if completeness == Completeness::MayLackWrites {
+        mark(data_dir)?;
     }
     sync(&to, &manifest.files)?;
     to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     Ok(format!(
-        "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
-         run since may have seen more than is there now: docs/backup.md says which to restart.\n",
+        "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. {}\n",
         manifest.partitions,
         size::whole(manifest.bytes()),
         manifest.timestamp(),
         manifest.cluster_id,
+        effect_on_clients(completeness),
     ))
+}
+
+/// A damaged backup may only be restored into an empty directory, for a repair.
+fn tolerate(damage: &str, old: OldData, completeness: Completeness) -> Result<(), String> {
+    if old == OldData::Replace {
+        return Err(format!(
+            "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory with --even-damaged, and run \
+             `oncelog repair` there"
+        ));
+    }
+    if completeness == Completeness::Final {
+        return Err(format!("the backup is damaged, so the move cannot be final:\n{damage}\nLeave out --final"));
+    }
+    print_progress(&format!("the backup is damaged, so run `oncelog repair` afterwards:\n{damage}"));
+    Ok(())
 }
 
 /// Checks the backup before anything is changed, since it may have lost files or a broker may have run on it. Checksums

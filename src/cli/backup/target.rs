@@ -9,6 +9,7 @@ use super::copy::sync;
 use super::manifest::Manifest;
 use crate::store::disk::Disk;
 use crate::store::os_disk::OsDisk;
+use crate::store::restored;
 
 /// This file proves that a directory holds an unfinished backup and may be removed.
 const UNFINISHED_FILE: &str = "backup.unfinished";
@@ -68,6 +69,8 @@ impl BackupDir {
     pub(super) fn finish(mut self, manifest: &Manifest) -> Result<(), String> {
         let failed = |error: io::Error| format!("{} cannot be finished: {error}", self.path.display());
         self.disk.remove(Path::new(UNFINISHED_FILE)).map_err(failed)?;
+        // A backup that is copied into place by hand, or started on, is a restore too.
+        restored::mark(&self.disk).map_err(|error| format!("{} cannot be finished: {error}", self.path.display()))?;
         sync(&self.disk, &manifest.files)?;
         manifest.write(&self.disk)?;
         let parent = OsDisk::existing(self.path.parent().unwrap_or(Path::new("/"))).map_err(failed)?;

@@ -17,9 +17,11 @@ use crate::store::log::is_partition;
 use crate::store::meta::Replica;
 use crate::store::names::{META, META_WAL, partition_file};
 use crate::store::os_disk::OsDisk;
+use crate::store::restored::{self, Completeness};
 use crate::store::unfinished::refuse_unfinished_copy;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub struct Adopt {
     /// The data directory of a single node that was shut down cleanly, or a backup; it is only read
     #[arg(value_name = "DIR")]
@@ -27,6 +29,9 @@ pub struct Adopt {
     /// Leave the cluster halted, so that a later adoption uploads only what has changed
     #[arg(long)]
     pub draft: bool,
+    /// Fence no client although DIR is a backup, because nothing was acknowledged after it was taken
+    #[arg(long = "final", conflicts_with = "draft")]
+    pub is_final: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -54,9 +59,13 @@ impl Adopt {
         })?;
         let disk = OsDisk::read_only(root).map_err(failed)?;
         let paths = partition_files(&disk, root).map_err(failed)?;
-        let (id, adopted) = with_cache(config, |setup, progress| {
+        let (id, adopted, completeness) = with_cache(config, |setup, progress| {
             progress(Progress::Stage("verifying the files"));
-            check_source(&disk, root)?;
+            let completeness = match check_source(&disk, root)? {
+                Source::Backup => backup::declared(self.is_final),
+                Source::Restored => Completeness::MayLackWrites,
+                Source::StoppedNode => Completeness::Final,
+            };
             for name in [META, META_WAL].into_iter().filter(|name| root.join(name).exists()) {
                 // A copy of the file's mode could be read-only.
                 let mut copy = std::fs::File::create_new(setup.cache_root.join(name)).map_err(failed)?;
@@ -65,26 +74,33 @@ impl Adopt {
                     .map_err(failed)?;
             }
             let id = Replica::adopt(&setup.cache_root).map_err(|error| error.to_string())?;
-            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft };
+            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft, completeness };
             let adopted = adopt(setup, &adoption, progress).map_err(|error| error.to_string())?;
-            Ok((id, adopted))
+            Ok((id, adopted, completeness))
         })?;
         let (bytes, uploaded) = (size::decimal(adopted.bytes), size::decimal(adopted.bytes - adopted.reused_bytes));
-        let next = match self.draft {
-            true => {
-                "It is a draft, which no broker serves. Stop the single node, and adopt its directory without --draft."
-            }
-            false if backup::is_backup(root) => {
-                "It lacks all that the single node has stored since that backup. If that is intended, start its brokers."
-            }
-            false => "Start its brokers on an empty data_dir, and do not start the single node again.",
+        let next = if self.draft {
+            "It is a draft, which no broker serves. Stop the single node, and adopt its directory without --draft."
+                .to_owned()
+        } else {
+            let effect = backup::effect_on_clients(completeness);
+            format!("Start its brokers on an empty data_dir, and do not start the single node again. {effect}")
         };
         Ok(format!("Adopted {label} as cluster {id}: {bytes}, of which {uploaded} had to be uploaded. {next}\n"))
     }
 }
 
+/// What is adopted.
+enum Source {
+    /// It lacks all that its node has stored since.
+    Backup,
+    /// A data directory that was put back, and on which no broker has fenced the clients yet.
+    Restored,
+    StoppedNode,
+}
+
 /// Only the files themselves are uploaded, so they must be sound and no journal may have more than they do.
-fn check_source(disk: &OsDisk, root: &Path) -> Result<(), String> {
+fn check_source(disk: &OsDisk, root: &Path) -> Result<Source, String> {
     let label = root.display();
     refuse_unfinished_copy(root)?;
     let found = verify::inspect_meta(root, disk, &Clock::system()).map_err(|error| error.to_string())?;
@@ -105,7 +121,14 @@ fn check_source(disk: &OsDisk, root: &Path) -> Result<(), String> {
             "{label} needs a recovery: start a single node on it and stop it with SIGTERM, or adopt a backup"
         ));
     }
-    damaged(verify::damage_in(root)?, "run `oncelog repair` first")
+    damaged(verify::damage_in(root)?, "run `oncelog repair` first")?;
+    Ok(if is_backup {
+        Source::Backup
+    } else if restored::is_marked(disk).map_err(|error| error.to_string())? {
+        Source::Restored
+    } else {
+        Source::StoppedNode
+    })
 }
 
 fn partition_files(disk: &OsDisk, root: &Path) -> io::Result<Vec<String>> {

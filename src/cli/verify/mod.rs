@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use crate::cli::backup::differences;
+use crate::cli::backup::{differences, mark};
 use crate::clock::Clock;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
@@ -22,6 +22,7 @@ use crate::store::log::{Finding, FindingKind};
 use crate::store::meta::{InspectedMeta, accept_copy, inspect};
 use crate::store::names::{META, REPAIR_UNFINISHED};
 use crate::store::os_disk::OsDisk;
+use crate::store::restored;
 pub(crate) use checker::{Checker, StoredPartition};
 pub(crate) use overlay::Overlay;
 use report::Report;
@@ -35,12 +36,16 @@ pub struct Verify {
     /// A stopped broker's data directory, a backup or a copy (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// If nothing is damaged, allow a broker to start on a file-by-file copy that it would otherwise refuse
+    /// If nothing is damaged, allow a broker to start on a file-by-file copy that it would otherwise refuse, and
+    /// mark the copy as restored
     #[arg(long)]
     pub accept_copy: bool,
     /// Accept the copy even if it is damaged
     #[arg(long, requires = "accept_copy")]
     pub even_damaged: bool,
+    /// Fence no client, because nothing was acknowledged after the copy was taken
+    #[arg(long = "final", requires = "accept_copy", conflicts_with = "even_damaged")]
+    pub is_final: bool,
     /// Print the findings as JSON
     #[arg(long)]
     pub json: bool,
@@ -81,10 +86,18 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Verif
     let Examined { started, is_journal_in_the_way } = examine(root, &mut report)?;
     report.add(compare_manifest(root, started)?);
     let accepts = flags.accept_copy && !is_journal_in_the_way && (report.damaged == 0 || flags.even_damaged);
-    if report.refused.is_some() && accepts {
-        accept_copy(root)?;
-        report.accepted = true;
+    if accepts {
+        // The mark comes first, so that no interruption leaves a copy that starts without it.
+        if !flags.is_final {
+            mark(root).map_err(VerifyError::Failed)?;
+        }
+        if report.refused.is_some() {
+            accept_copy(root)?;
+            report.accepted = true;
+        }
     }
+    report.restored = restored::is_marked(&OsDisk::read_only(root)?)?;
+    report.tells_effect = accepts;
     out.write_all(if flags.json { report.json()? } else { report.text() }.as_bytes())?;
     report.verdict(&label.to_string()).map_err(VerifyError::Failed)
 }

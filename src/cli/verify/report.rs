@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::cli::backup::{declared, effect_on_clients};
 use crate::cli::size;
 use crate::clock::Clock;
 use crate::store::log::{Finding, FindingKind};
@@ -27,6 +28,11 @@ pub(super) struct Report {
     pub(super) refused: Option<String>,
     /// Whether `--accept-copy` has lifted that refusal.
     pub(super) accepted: bool,
+    /// Whether the next startup fences all clients.
+    pub(super) restored: bool,
+    /// Whether the text says so, as it does for `--accept-copy`.
+    #[serde(skip)]
+    pub(super) tells_effect: bool,
     /// Whether there is damage of the kind that `oncelog repair` mends.
     #[serde(skip)]
     pub(super) has_damaged_logs: bool,
@@ -80,6 +86,10 @@ impl Report {
             text.push_str(
                 "The copy is accepted, and a broker may start on it. The files do not show whether they are from the same point in time.\n",
             );
+        }
+        if self.tells_effect {
+            text.push_str(effect_on_clients(declared(!self.restored)));
+            text.push('\n');
         }
         text
     }

@@ -17,6 +17,7 @@ pub mod offsets;
 mod quotas;
 pub mod recover;
 pub mod reset;
+pub mod restore;
 pub mod rows;
 pub mod share_fetches;
 pub mod share_groups;
@@ -76,6 +77,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | The memory that the state takes | [`memory`] |
 /// | Expiry of ids and offsets | `expiry` |
 /// | Startup | [`recover`] |
+/// | Fencing clients after a restore | [`restore`] |
 /// | Deadlines | `timers` |
 /// | Commit and discard, limits | this file |
 #[derive(Debug, Default)]
@@ -122,6 +124,8 @@ pub struct CoordinatorState {
     next_order: u64,
     /// The decisions below this number were loaded at startup.
     first_order_of_run: u64,
+    /// The first producer id of this run, if its startup has fenced all clients.
+    first_id_after_restore: Option<i64>,
     rows: Rows,
     timers: Timers,
 }

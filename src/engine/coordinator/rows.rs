@@ -16,7 +16,7 @@ use crate::engine::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet
 /// Counters for ids that are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct IdCounters {
-    /// The exclusive end of the reserved producer ids. After a restart, allocation continues here.
+    /// The exclusive end of the reserved producer ids. After a restart, allocation continues at or above it.
     pub producer_ids_end: i64,
     /// The next producer id to allocate. It is not stored.
     pub next_producer_id: i64,

@@ -98,7 +98,7 @@ impl CoordinatorState {
         let id = counters.next_producer_id;
         let next = IdCounters { next_producer_id: id.saturating_add(1), ..counters };
         if next.next_producer_id > counters.producer_ids_end {
-            let producer_ids_end = counters.producer_ids_end.saturating_add(PRODUCER_ID_BLOCK);
+            let producer_ids_end = id.saturating_add(PRODUCER_ID_BLOCK);
             self.put_id_counters(IdCounters { producer_ids_end, ..next });
         } else {
             self.id_counters.put((), next);

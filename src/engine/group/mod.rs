@@ -229,6 +229,16 @@ impl Group {
         if group.roster.len() > config.max_size { group.rebalancing(now) } else { group }
     }
 
+    /// Returns the group in its next generation, which has no members.
+    pub fn without_members(&self, now: Now) -> Self {
+        let row = GroupRow {
+            generation: self.generation.saturating_add(1),
+            protocol_type: self.protocol_type.clone(),
+            state: RowState::Empty { since_ms: now.wall_ms },
+        };
+        Self::restored(row, now)
+    }
+
     /// A row without a protocol is that of a group that has just become classic. It has yet to rebalance (G-565).
     fn restored(row: GroupRow, now: Now) -> Self {
         let row = Arc::new(row);

@@ -25,7 +25,7 @@ impl Coordinator {
             }
             Command::Confirm => effects.reply(to, Reply::Done),
             Command::Verify { id, producer, part } => {
-                self.verify_partition(to, TxnClaim { id, producer: *producer }, *part, now, effects);
+                self.verify_partition(to, command, TxnClaim { id, producer: *producer }, *part, now, effects);
             }
             Command::Reconnected { id, producer, client } => {
                 self.record_reconnect(TxnClaim { id, producer: *producer }, client, now);

@@ -54,7 +54,12 @@ impl Coordinator {
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
             }
             Err(Refusal::ConcurrentTransactions) => self.wait(to, command, id, now, effects),
-            Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+            Err(refusal) => {
+                if let Some(producer) = init.expected.filter(|producer| self.state.is_from_before_restore(*producer)) {
+                    self.report_stale_producer(command, TxnClaim { id, producer }, refusal, now, effects);
+                }
+                effects.reply(to, Reply::Refused(refusal));
+            }
         }
     }
 
@@ -128,6 +133,7 @@ impl Coordinator {
     pub(super) fn verify_partition(
         &self,
         to: ReplyTo,
+        command: &Command,
         claimed: TxnClaim<'_>,
         part: PartitionId,
         now: Now,
@@ -144,7 +150,12 @@ impl Coordinator {
                 outbox.push(grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
             }
-            Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+            Err(refusal) => {
+                if self.state.is_from_before_restore(claimed.producer) {
+                    self.report_stale_producer(command, claimed, refusal, now, effects);
+                }
+                effects.reply(to, Reply::Refused(refusal));
+            }
         }
     }
 
@@ -244,10 +255,15 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        if refusal != Refusal::ProducerFenced {
-            return;
-        }
         let TxnClaim { id, producer: old } = claimed;
+        let is_stale = matches!(refusal, Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping);
+        let reason = if is_stale && self.state.is_from_before_restore(old) {
+            FencingReason::Restore
+        } else if refusal == Refusal::ProducerFenced {
+            FencingReason::StaleEpoch
+        } else {
+            return;
+        };
         let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
         let holder = self.state.client_of(id).filter(|holder| holder.owns_id);
         let stale_client = |client: &Arc<TxnClient>| LastClient {
@@ -259,8 +275,7 @@ impl Coordinator {
         };
         let (old_client, new_client) =
             (client_of(command).map(stale_client), holder.map(|holder| Arc::clone(&holder.client)));
-        let (id, reason) = (id.clone(), FencingReason::StaleEpoch);
-        effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
+        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
     }
 }
 

@@ -178,8 +178,11 @@ impl Harness {
         let of = |_: PartitionId, row: &PartitionRow| {
             source(&disk, &options, &catalog, row).map(|source| PartitionSource { clean, ..source })
         };
+        let flush_rows = self.rows_flusher();
         PartitionRecovery {
             coordinator: &mut coordinator,
+            store: &mut |rows| store.commit(rows).and_then(|_| flush_rows()),
+            disk: &*disk,
             settings: &self.part_settings,
             clean,
             source: &of,
@@ -187,12 +190,7 @@ impl Harness {
             now: self.now,
         }
         .run(&partitions)?;
-        if !coordinator.rows().is_empty() {
-            store.commit(coordinator.rows())?;
-            self.sync_rows()?;
-        }
         self.commits().confirm_sent()?;
-        coordinator.commit();
         self.part_settings.this_boot.record_reconciled()?;
         self.written = store.written();
         let part = |(part, (shared, lifecycle))| {

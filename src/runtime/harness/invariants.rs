@@ -70,7 +70,7 @@ pub(crate) fn nothing_hangs(harness: &Harness) {
                         && pending.marker.id == open.id
                         && pending.parts.get(part).is_some_and(|part| part.state < MarkerState::Synced)
                 });
-                txn.producer.id == open.id && (ongoing || pending)
+                txn.producer.id == open.id && ongoing || pending
             });
             assert!(known, "{open:?} hangs in {part:?}: {:#?}", harness.trace);
         }

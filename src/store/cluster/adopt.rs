@@ -24,6 +24,7 @@ use super::{Progress, Setup};
 use crate::engine::{SortedMap, SortedSet};
 use crate::store::disk::Disk;
 use crate::store::names::META;
+use crate::store::restored::Completeness;
 use crate::store::{StoreError, parallel};
 
 /// How many objects are read and uploaded side by side. Each is in memory meanwhile.
@@ -41,6 +42,7 @@ pub struct Adoption<'a> {
     /// Each has the form `directory/name`.
     pub paths: &'a [String],
     pub is_draft: bool,
+    pub completeness: Completeness,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,6 +96,9 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     begin_draft(setup, &mut *journal, &bucket)?;
     let (wall_ms, floor) = (setup.timing.now().wall_ms, ObjectName { claim: at.number, ..ObjectName::default() });
     manifest.checkpoints = vec![Retained { at, wall_ms, floor, is_root: true }];
+    if adoption.completeness == Completeness::MayLackWrites {
+        manifest.mark_restored();
+    }
     bucket.put_manifest(at, &manifest)?;
     if !adoption.is_draft {
         bucket.end_draft()?;

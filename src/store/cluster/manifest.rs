@@ -12,6 +12,7 @@ use super::spans::{Span, Spans};
 use crate::engine::SortedSet;
 use crate::engine::fields::{Reader, Writer};
 use crate::store::StoreError;
+use crate::store::names::RESTORED;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Manifest {
@@ -83,6 +84,13 @@ impl Manifest {
             let is_whole = from.is_empty() && checkpoints.last()?.at == at;
             is_whole.then_some(Self { format, checkpoints, next_file, meta, dirs, files })
         })
+    }
+
+    /// Has the first leader that starts from this checkpoint fence all clients. See [`crate::store::restored`].
+    pub(super) fn mark_restored(&mut self) {
+        if !self.dirs.iter().any(|dir| dir == RESTORED) {
+            self.dirs.push(RESTORED.to_owned());
+        }
     }
 
     pub(super) fn pieces(&self) -> impl Iterator<Item = &Span<Piece>> {

@@ -152,6 +152,11 @@ impl ConsumerGroup {
         }
     }
 
+    /// Returns the group at its next epoch, which has no members.
+    pub fn without_members(&self, now: Now) -> Self {
+        Self::new(self.epoch.saturating_add(1), now)
+    }
+
     pub fn epoch(&self) -> i32 {
         self.epoch
     }

@@ -10,6 +10,7 @@ use crate::store::cluster::{self, Adoption, Follower, RestoreRequest, Writer};
 use crate::store::disk::Disk;
 use crate::store::mem_disk::MemDisk;
 use crate::store::names::META;
+use crate::store::restored::Completeness;
 
 #[derive(Clone)]
 pub(super) struct Files {
@@ -59,7 +60,13 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
         (0..4).for_each(|_| cluster.objects.inject(cluster::memory::BucketFault::Pass));
     }
     cluster.inject_faults();
-    let adoption = Adoption { cluster_id: ID, disk: &files.disk, paths: &files.paths, is_draft };
+    let adoption = Adoption {
+        cluster_id: ID,
+        disk: &files.disk,
+        paths: &files.paths,
+        is_draft,
+        completeness: Completeness::Final,
+    };
     let adopted = cluster::adopt(&setup, &adoption, &|_| {});
     cluster.journal.clear_faults();
     cluster.objects.clear_faults();

@@ -1,0 +1,62 @@
+//! `oncelog mark-restored`, for data that was put back without `oncelog restore`, and what the commands say about the mark.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use crate::store::dir_lock::{self, DirLock};
+use crate::store::names::{CACHE, META};
+use crate::store::os_disk::OsDisk;
+use crate::store::restored::{self, Completeness};
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct MarkRestored {
+    /// A volume snapshot or a copy that was put back, before a broker starts on it (default: data_dir)
+    #[arg(value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+}
+
+/// Marks a stopped broker's directory, and returns a summary to print.
+pub fn mark_restored(root: &Path) -> Result<String, String> {
+    let label = root.display();
+    if root.join(CACHE).is_dir() {
+        return Err(format!(
+            "{label} is the cache of a cluster's broker: `oncelog cluster restore` restores a cluster"
+        ));
+    }
+    if !root.join(META).exists() {
+        return Err(format!("{label} holds no data of oncelog: there is no {META}"));
+    }
+    let _lock = DirLock::take_shared(root).map_err(|error| {
+        if error.kind() == io::ErrorKind::WouldBlock {
+            format!("{label} is in use by {}: stop it first", dir_lock::holder(root))
+        } else {
+            format!("{label}: {error}")
+        }
+    })?;
+    mark(root)?;
+    Ok(format!("{label} is marked as restored. {}\n", effect_on_clients(Completeness::MayLackWrites)))
+}
+
+/// Has the next startup on `root` fence all clients.
+pub(in crate::cli) fn mark(root: &Path) -> Result<(), String> {
+    let disk = OsDisk::existing(root).map_err(|error| format!("{}: {error}", root.display()))?;
+    restored::mark(&disk).map_err(|error| format!("{} cannot be marked as restored: {error}", root.display()))
+}
+
+/// Returns what the flag `--final` declares.
+pub(in crate::cli) fn declared(is_final: bool) -> Completeness {
+    if is_final { Completeness::Final } else { Completeness::MayLackWrites }
+}
+
+/// Says which of the two a command has done.
+pub(in crate::cli) fn effect_on_clients(completeness: Completeness) -> &'static str {
+    match completeness {
+        Completeness::Final => "The move is final, so nobody is fenced: clients go on as after a restart.",
+        Completeness::MayLackWrites => {
+            "The data may lack what clients were told, so the next start aborts all open transactions, fences all \
+             transactional producers and has all members of groups join again. docs/backup.md says what each client sees."
+        }
+    }
+}
