@@ -6,6 +6,7 @@
 //! leases, warming and formats. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod answers;
+mod copies;
 pub mod files;
 pub mod losses;
 pub mod members;
@@ -28,6 +29,7 @@ use crate::store::cluster::{
     Bucket, Checkpoint, Claimed, Finished, Follower, Limits, Pack, RestoreRequest, Restored, Writer, restore,
 };
 use crate::store::mem_disk::MemDisk;
+pub use copies::BucketCopy;
 pub use process::KILLED;
 use process::{Process, SimTiming};
 
@@ -101,6 +103,8 @@ pub struct Cluster {
     pub reading: reading::Reading,
     /// How many bytes of appends went to the bucket.
     pub bulk_bytes: usize,
+    /// How many take-overs have followed a restore that lost nothing, and fenced all the same.
+    pub restores: u64,
     /// The next leader dies after this many entries.
     pub next_dies_after: Option<usize>,
     /// Whether no fault strikes a cache, so that upkeep cannot end a leader.
@@ -147,6 +151,7 @@ impl Cluster {
             leader: None,
             reading: reading::Reading::default(),
             bulk_bytes: 0,
+            restores: 0,
             next_dies_after: None,
             has_sound_caches: false,
             timing: Arc::default(),
@@ -387,7 +392,7 @@ impl Cluster {
             self.followers.retain(|_| self.dice.once_in(2));
         }
         if self.successor.is_none() && self.dice.once_in(self.rates.restores) {
-            self.restore(None);
+            self.restores += u64::from(self.restore(None).is_some());
         }
         let leader = self.successor.take().unwrap_or_else(|| self.claim());
         self.zombies.extend(old);

@@ -32,6 +32,7 @@ use crate::store::error::is_failed_read;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use crate::store::mem_disk::PowerCut;
+use crate::store::restored;
 use crate::swarm::JOURNAL_BYTES;
 use crate::vfs;
 use letters::Letters;
@@ -49,6 +50,8 @@ pub struct Totals {
     pub swaps: u64,
     pub crashes: u64,
     pub crashes_in_swaps: u64,
+    /// The starts that followed a restore of the very state that a crash had left.
+    pub restores: u64,
     pub removed_records: usize,
     pub scrubs: u64,
     pub deliveries: u64,
@@ -383,6 +386,9 @@ impl World<'_> {
 
     /// Kills the process or cuts the power, and restarts until that succeeds.
     fn crash(&mut self) {
+        let restores = |world: &Self| world.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores);
+        let restores_before = restores(self);
+        let marks = self.cluster.is_none() && self.dice.once_in(5);
         loop {
             let cut = [PowerCut::LoseAll, PowerCut::Seed(self.dice.draw()), PowerCut::Seed(self.dice.draw())];
             let disk = match cut.get(self.dice.index(4)) {
@@ -395,6 +401,9 @@ impl World<'_> {
                     .unwrap_or_default();
             self.totals.crashes += 1;
             self.totals.crashes_in_swaps += u64::from(names.iter().any(|name| is_swap_file(name)));
+            if marks {
+                restored::mark(&disk).expect("the disk has no faults yet");
+            }
             if self.dice.once_in(3) {
                 disk.power().off_after(1 + self.dice.roll(60));
             }
@@ -414,6 +423,10 @@ impl World<'_> {
         self.writers.iter_mut().for_each(Writer::disconnect);
         self.workers.disconnect();
         self.members.disconnect(&self.harness);
+        if marks || restores(self) > restores_before {
+            self.members.must_join_again();
+            self.totals.restores += 1;
+        }
         invariants::nothing_hangs(&self.harness);
         self.check();
     }

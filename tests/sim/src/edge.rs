@@ -298,6 +298,11 @@ impl Edge {
         self.to_broker.retain(|_, _| dice.once_in(2));
     }
 
+    /// Drops all requests that are on their way.
+    pub fn drop_requests(&mut self) {
+        self.to_broker.clear();
+    }
+
     fn reply(&mut self, harness: &mut Harness, exchange: &mut Exchange, answer: Reply) -> Option<ClientReply> {
         Some(match answer {
             Reply::Group(answer) if exchange.verifying => match group_reply(*answer) {

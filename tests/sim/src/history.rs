@@ -67,6 +67,30 @@ pub struct History {
     pub handed_out: BTreeMap<Producer, String>,
     /// Group offsets that were fetched or whose commit was acknowledged.
     pub positions: BTreeMap<(String, PartitionId), Offset>,
+    /// The offsets of the acknowledgments that a restore has taken back, by batch. Such a batch may be gone, but its
+    /// transaction is not whole without it.
+    taken_back: BTreeMap<u64, Offset>,
+}
+
+/// What the broker had promised when a backup was taken.
+#[derive(Debug)]
+pub struct Promises {
+    /// By batch.
+    acked: Vec<Option<Offset>>,
+    /// By attempt.
+    reported: Vec<Option<Outcome>>,
+    positions: BTreeMap<(String, PartitionId), Offset>,
+}
+
+impl Promises {
+    /// Leaves out the batches with `acks=1`, for a backup that has only what was flushed.
+    pub fn forget_written(&mut self, history: &History) {
+        for (number, acked) in (0..).zip(&mut self.acked) {
+            if is_acks_one(number, history.of(number).producer) {
+                *acked = None;
+            }
+        }
+    }
 }
 
 impl History {
@@ -99,6 +123,39 @@ impl History {
         }
     }
 
+    #[must_use]
+    pub fn promises(&self) -> Promises {
+        Promises {
+            acked: self.batches.iter().map(|batch| batch.acked).collect(),
+            reported: self.attempts.iter().map(|attempt| attempt.reported).collect(),
+            positions: self.positions.clone(),
+        }
+    }
+
+    /// Records a restore, after which only these promises hold. Returns how many acknowledgments it takes back.
+    pub fn go_back_to(&mut self, promises: &Promises) -> usize {
+        let mut taken_back = 0;
+        for (at, batch) in self.batches.iter_mut().enumerate() {
+            let kept = promises.acked.get(at).copied().flatten();
+            if let (Some(offset), None) = (batch.acked, kept) {
+                self.taken_back.insert(u64::try_from(at).unwrap(), offset);
+                taken_back += 1;
+            }
+            batch.acked = kept;
+        }
+        for (at, attempt) in self.attempts.iter_mut().enumerate() {
+            attempt.reported = promises.reported.get(at).copied().flatten();
+        }
+        self.positions.clone_from(&promises.positions);
+        taken_back
+    }
+
+    /// Returns the offset with which the batch was acknowledged, even if a restore has taken that back.
+    #[must_use]
+    pub fn ever_acked(&self, number: u64) -> Option<Offset> {
+        self.of(number).acked.or_else(|| self.taken_back.get(&number).copied())
+    }
+
     /// Records a successful EndTxn.
     pub fn reported(&mut self, attempt: usize, outcome: Outcome) {
         let attempt = &mut self.attempts[attempt];
@@ -125,6 +182,11 @@ impl History {
 
     /// Records a successful InitProducerId.
     pub fn owner(&mut self, id: &str, producer: Producer) {
+        let mut epochs =
+            self.handed_out.range(Producer { epoch: 0, ..producer }..=Producer { epoch: i16::MAX, ..producer });
+        if let Some((_, other)) = epochs.find(|(_, other)| *other != id) {
+            panic!("P4: producer id {} is handed out twice: to {other} and to {id}", producer.id);
+        }
         if let Some(other) = self.handed_out.insert(producer, id.to_owned()) {
             panic!("P4: {producer:?} is told to {id} and was told to {other}");
         }

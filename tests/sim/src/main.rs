@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use oncelog_sim::known_bugs::{ALL, Bug, OF_CLUSTER_RUNS, OF_FAILURES};
+use oncelog_sim::known_bugs::{ALL, Bug, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{Verdict, run_in};
 use oncelog_sim::sweep::{self, Selection};
@@ -86,7 +86,7 @@ fn asked() -> Result<Option<Options>, String> {
         };
         match word.as_str() {
             "--list-mutants" => {
-                for (_, name) in ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS) {
+                for (_, name) in ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS).chain(&OF_RESTORES) {
                     println!("{name}");
                 }
                 return Ok(None);
@@ -103,7 +103,12 @@ fn asked() -> Result<Option<Options>, String> {
             "--worker" => asked.worker = true,
             "--mutant" => {
                 let name = words.next().ok_or("--mutant wants a name")?;
-                let found = ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS).find(|(_, known)| *known == name);
+                let found = ALL
+                    .iter()
+                    .chain(&OF_FAILURES)
+                    .chain(&OF_CLUSTER_RUNS)
+                    .chain(&OF_RESTORES)
+                    .find(|(_, known)| *known == name);
                 asked.bug = Some(*found.ok_or(format!("no mutant is called {name}"))?);
             }
             other => return Err(format!("{other} is not understood")),

@@ -37,6 +37,8 @@ pub struct Plain {
     pending: Option<(u64, i64, Request)>,
     again: Option<Request>,
     asleep_until_ms: i64,
+    /// A partition may then lack the batches that its next sequence follows.
+    pub has_seen_restore: bool,
 }
 
 /// The topics that are created and deleted during a run.
@@ -44,7 +46,7 @@ pub const TEMPORARY_TOPICS: [&str; 3] = ["s0", "s1", "s2"];
 
 impl Plain {
     fn new(who: ClientId, trade: Role) -> Self {
-        Self { who, trade, pending: None, again: None, asleep_until_ms: 0 }
+        Self { who, trade, pending: None, again: None, asleep_until_ms: 0, has_seen_restore: false }
     }
 
     #[must_use]
@@ -193,6 +195,14 @@ impl Plain {
                 self.again = Some(request);
             }
             Refusal::UnknownTopicOrPartition | Refusal::TopicAlreadyExists => {}
+            // Like the stock clients, it raises its own epoch and begins all sequences again (KIP-360).
+            Refusal::OutOfOrderSequence if self.has_seen_restore => {
+                let Role::Idempotent { producer: Some(producer), next } = &mut self.trade else {
+                    panic!("{request:?} has no sequence")
+                };
+                producer.epoch += 1;
+                next.clear();
+            }
             Refusal::InvalidTxnState
             | Refusal::InvalidProducerEpoch
             | Refusal::InvalidProducerIdMapping

@@ -30,7 +30,7 @@ fn there(found: &ReadBatch) -> Content {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Readers {
     views: BTreeMap<PartitionId, Published>,
     given: BTreeMap<PartitionId, BTreeMap<Offset, Content>>,

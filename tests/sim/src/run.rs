@@ -1,5 +1,6 @@
 //! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
+mod restores;
 mod steps;
 mod troubles;
 
@@ -26,6 +27,8 @@ use crate::runtime::partition::published::Availability;
 use crate::store::mem_disk::MemDisk;
 use crate::swarm::Swarm;
 use crate::vfs;
+pub use restores::RestoreTotals;
+use restores::Restores;
 
 /// The virtual time allowed for all work to finish after the faults stop.
 const CALM_MS: i64 = 60_000;
@@ -58,6 +61,7 @@ pub struct Run {
     /// Whether the last turn opened a risky window; see [`Swarm::aimed`].
     is_at_risk: bool,
     cluster: Option<Shared>,
+    restores: Restores,
 }
 
 /// What a run simulates.
@@ -122,6 +126,7 @@ impl Run {
             whos: 0,
             is_at_risk: false,
             cluster,
+            restores: Restores::new(seed),
         };
         for (id, group) in IDS {
             let process = run.process(id, group);
@@ -160,6 +165,11 @@ impl Run {
         [self.history.attempts.len(), committed, aborted, self.history.batches.len()]
     }
 
+    #[must_use]
+    pub fn restore_totals(&self) -> RestoreTotals {
+        self.restores.totals
+    }
+
     /// Runs to completion, and panics on a violation.
     pub fn go(&mut self) {
         while self.turns < self.swarm.turns || !self.is_covered() {
@@ -170,6 +180,7 @@ impl Run {
                 if self.dice.once_in(self.swarm.trims) && self.harness.broken.is_none() {
                     self.trim();
                 }
+                self.back_up_or_restore();
                 self.trouble();
             }
             self.restart_if_failed();

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 use crate::known_bugs::{Bug, put_in};
-use crate::run::{Mode, Run};
+use crate::run::{Mode, RestoreTotals, Run};
 
 /// Regression seeds, each with the bug that it found.
 pub const KEPT: &str = include_str!("../seeds.txt");
@@ -17,6 +17,7 @@ pub struct Verdict {
     pub turns: u64,
     /// The numbers of attempts, acknowledged commits, acknowledged aborts and batches.
     pub counts: [usize; 4],
+    pub restores: RestoreTotals,
     pub violation: Option<String>,
     /// The last events, if tracing was on.
     pub trace: Vec<String>,
@@ -60,8 +61,9 @@ pub fn run_in(mode: Mode, seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict
     let mut run = None;
     let violation = violation_of(bug, || run.insert(Run::new(seed, mode, tracing)).go());
     let counts = run.as_ref().map_or([0; 4], Run::counts);
+    let restores = run.as_ref().map(Run::restore_totals).unwrap_or_default();
     let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.harness.trace));
-    Verdict { seed, turns, counts, violation, trace }
+    Verdict { seed, turns, counts, restores, violation, trace }
 }
 
 /// Runs `play` with a known bug or none, and returns the message of its panic.

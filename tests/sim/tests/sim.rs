@@ -5,6 +5,7 @@
 mod cluster;
 mod first_start;
 mod full_meta;
+mod restores;
 
 use std::io::Write;
 use std::sync::Mutex;

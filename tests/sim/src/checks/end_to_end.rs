@@ -20,7 +20,8 @@ pub fn check(harness: &mut Harness, history: &History, found: &FinalState, group
     let visible = |attempt: &Attempt| attempt.batches.iter().any(|number| found.visible.contains(number));
     let certain = |attempt: &&&Attempt| attempt.reported == Some(Outcome::Commit) || visible(attempt);
     // An attempt may have committed if its outcome was not acknowledged and none of its batches can show it.
-    let acked = |attempt: &Attempt| attempt.batches.iter().any(|number| is_kept(harness, history.of(*number)));
+    let kept = |batch: &Batch| is_kept(harness, batch.part, batch.acked);
+    let acked = |attempt: &Attempt| attempt.batches.iter().any(|number| kept(history.of(*number)));
     let perhaps =
         |attempt: &&&Attempt| attempt.reported.is_none() && attempt.asked == Some(Outcome::Commit) && !acked(attempt);
     let sure: Vec<(Offset, Offset)> = own.iter().filter(certain).map(|attempt| (attempt.from, attempt.to)).collect();
@@ -37,9 +38,9 @@ pub fn check(harness: &mut Harness, history: &History, found: &FinalState, group
 }
 
 /// Whether a batch was acknowledged and has not been removed by topic deletion or retention.
-pub fn is_kept(harness: &Harness, batch: &Batch) -> bool {
-    let start = harness.parts.get(&batch.part).map(|entry| entry.shared.published().log_start);
-    batch.acked.is_some_and(|at| start.is_some_and(|start| at >= start))
+pub fn is_kept(harness: &Harness, part: PartitionId, acked: Option<Offset>) -> bool {
+    let start = harness.parts.get(&part).map(|entry| entry.shared.published().log_start);
+    acked.is_some_and(|at| start.is_some_and(|start| at >= start))
 }
 
 /// Whether all ranges of `sure` and some of `maybe` form a contiguous chain from `at` to `end`.

@@ -11,7 +11,7 @@ pub fn check(harness: &Harness, history: &History, found: &FinalState) {
         let visible = |number: &u64| found.visible.contains(number);
         let any = attempt.batches.iter().any(visible);
         // Batches removed by topic deletion or retention are skipped.
-        let kept = |number: &&u64| is_kept(harness, history.of(**number));
+        let kept = |number: &&u64| is_kept(harness, history.of(**number).part, history.ever_acked(**number));
         let lost: Vec<&u64> = attempt.batches.iter().filter(kept).filter(|number| !visible(number)).collect();
         let context = || context(attempt, history, found);
         assert!(!(attempt.aborted && any), "P2, P3: aborted by an operator, and visible: {}", context());

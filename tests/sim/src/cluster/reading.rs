@@ -118,6 +118,12 @@ fn serve(shared: &SharedPartition, part: PartitionId, from: Offset, leader: i64)
 }
 
 impl Reading {
+    /// A restore may take back what followers have served.
+    pub(super) fn forget(&mut self) {
+        self.readers.clear();
+        self.unchecked.clear();
+    }
+
     fn check(&mut self, harness: &Harness, leader: i64) {
         for served in std::mem::take(&mut self.unchecked).into_iter().filter(|it| harness.parts.contains_key(&it.part))
         {

@@ -32,6 +32,15 @@ struct Member {
     /// Whether its last heartbeat was answered, so that the next may leave out what has not changed.
     is_informed: bool,
     matched: Option<MatchedTopics>,
+    standing: Standing,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Standing {
+    #[default]
+    Ordinary,
+    /// It was in the group before a restore, and has not been told to join again.
+    Removed,
 }
 
 enum Asked {
@@ -82,6 +91,14 @@ impl Members {
                 matches!(&found, OffsetLookup::At(found) if found.offset >= *offset),
                 "P1: {offset} was committed, and {found:?} is left"
             );
+        }
+    }
+
+    /// The broker has started on restored data.
+    pub(super) fn must_join_again(&mut self) {
+        for member in self.members.iter_mut().filter(|member| member.epoch > 0) {
+            member.safe_until_ms = 0;
+            member.standing = Standing::Removed;
         }
     }
 
@@ -155,6 +172,7 @@ impl Members {
 
     fn answered(&mut self, number: usize, reply: HeartbeatReply, sent_ms: i64, harness: &Harness, totals: &mut Totals) {
         let member = &mut self.members[number];
+        assert_eq!(member.standing, Standing::Ordinary, "T-751: a member goes on after a restore");
         assert!(reply.epoch >= member.epoch, "P7: the epoch goes back to {}: {member:?}", reply.epoch);
         (member.epoch, member.safe_until_ms, member.is_informed) = (reply.epoch, sent_ms + SESSION_MS, true);
         let Some(topics) = reply.assignment else { return };

@@ -59,7 +59,7 @@ impl Run {
     }
 
     /// Whether a call has failed in this process, for another reason than a full disk.
-    fn is_struck(&self) -> bool {
+    pub(super) fn is_struck(&self) -> bool {
         self.harness.disk.faults().struck() > 0
     }
 
@@ -153,7 +153,7 @@ impl Run {
         self.restart_if_failed();
     }
 
-    fn begin_again(&mut self, disk: MemDisk) {
+    pub(super) fn begin_again(&mut self, disk: MemDisk) {
         if self.swarm.switches_journal {
             self.harness.options.journal_bytes = self.dice.pick(&JOURNAL_BYTES);
         }
