@@ -132,6 +132,7 @@ STEPS = [
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual"),
     Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
+    Step("restores", FULL, 1.5, f"{SUITE} restores", SERVERS),
     Step("queues", FULL, 1.5, f"{RELEASED} conformance/run queues", ("build", "release")),
     Step("capacity", FULL, ALONE, f"{RELEASED} conformance/run capacity", ("build", "release", "servers")),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),

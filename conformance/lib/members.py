@@ -56,7 +56,7 @@ class Member(Broker):
         return Metrics(self.get("/metrics", timeout_s))
 
 
-def _new_cluster() -> dict[str, str]:
+def new_cluster() -> dict[str, str]:
     """Creates a database, and returns the environment of the brokers that use it."""
     script = ["bash", "-c", '. "$BACK_ENDS" && env -0']
     pairs = (pair.partition("=") for pair in subprocess.check_output(script, text=True).split("\0") if pair)
@@ -75,7 +75,7 @@ class Cluster:
     def __init__(self, program: str, place: Path, settings: Iterable[str] = ()) -> None:
         # With frequent checkpoints, a broker that starts again reads both the bucket and the journal.
         common = ["cluster.checkpoint_interval_ms=5000", "cluster.cache_bytes=1000000000", *settings]
-        environment = _new_cluster()
+        environment = new_cluster()
         self.program = program
         self.members = [Member(node, program, place, common, environment) for node in NODES]
         self._leader = self.members[0]

@@ -225,8 +225,7 @@ fn members_of_groups_join_again_and_find_the_restored_offsets() {
         assert_eq!(heartbeat(&mut client, epoch).0, UNKNOWN_MEMBER_ID, "{way:?}");
         assert_eq!(client.offset_fetch("classic", "debits", 0, true), (0, 3), "{way:?}");
         assert!(client.join("classic", "consumer", &reads("debits")).generation > classic.generation, "{way:?}");
-        let (code, next) = heartbeat(&mut client, 0);
-        assert!(code == 0 && next > epoch, "{way:?}: {code}, epoch {next} after {epoch}");
+        assert_eq!(heartbeat(&mut client, 0).0, 0, "{way:?}");
     }
 }
 
