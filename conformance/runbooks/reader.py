@@ -36,6 +36,7 @@ class Reader:
         self.labels: dict[str, str] = {}
         """The labels of the first series in the last non-empty query result."""
         self.variables: dict[str, str] = {}
+        self.overlooks_errors = False
 
     def follow(
         self,
@@ -48,13 +49,38 @@ class Reader:
         `hands` maps exact sentences of the page to the functions that perform them. `finds` maps a variable to a
         regular expression whose group captures its value, or to the value itself.
         """
-        left, finds, last = dict(hands or {}), finds or {}, ""
+        self.take(self.steps(cases), hands or {}, finds or {})
+
+    def follow_in_vain(
+        self,
+        hands: Mapping[str, Hand] | None = None,
+        cases: Collection[str] = (),
+        finds: Mapping[str, str] | None = None,
+    ) -> str:
+        """Like `follow`, for a cure that does not work. Returns how the page's last check has failed.
+
+        Commands before that check may fail, and the reader goes on, as a shell does that they are pasted into.
+        """
+        steps = self.steps(cases)
+        check_at = max(at for at, step in enumerate(steps) if step.kind in ("sh", "promql"))
+        self.overlooks_errors = True
+        self.take(steps[:check_at], hands or {}, finds or {})
+        self.overlooks_errors = False
+        try:
+            self.take(steps[check_at:], {}, finds or {})
+        except RunbookMismatch as failure:
+            return str(failure)
+        raise RunbookMismatch(f"the last check passes, although the cure did not work:\n{steps[check_at].text}")
+
+    def steps(self, cases: Collection[str]) -> list[page.Step]:
         steps = page.steps(self.alert)
         if missing := set(cases) - {step.case for step in steps}:
             raise RunbookMismatch(f"the page has no heading {sorted(missing)}")
+        return [step for step in steps if not step.case or step.case in cases]
+
+    def take(self, steps: list[page.Step], hands: Mapping[str, Hand], finds: Mapping[str, str]) -> None:
+        left, last = dict(hands), ""
         for at, step in enumerate(steps):
-            if step.case and step.case not in cases:
-                continue
             if step.kind == "prose":
                 for sentence in [each for each in left if each in step.text]:
                     left.pop(sentence)()
@@ -64,7 +90,7 @@ class Reader:
                 last = self.run(self.filled(step.text, finds), shown)
             elif step.kind == "promql":
                 last = self.ask(step.text)
-            elif step.kind == "text":
+            elif step.kind == "text" and not self.overlooks_errors:
                 compare(step.text, last)
         if left:
             raise RunbookMismatch(f"the page does not say any more: {sorted(left)}")
@@ -105,7 +131,7 @@ class Reader:
         script = script.replace("/etc/oncelog", str(self.service.folder))
         environment = {**ENVIRONMENT, **self.service.variables(), "PATH": f"{HOST}:{os.environ['PATH']}"}
         ended = subprocess.run(
-            ["bash", "-e", "-u", "-o", "pipefail", "-c", script],
+            ["bash", "+e" if self.overlooks_errors else "-e", "-u", "-o", "pipefail", "-c", script],
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -117,7 +143,7 @@ class Reader:
         said = ended.stdout.replace(str(self.service.data), "/var/lib/oncelog")
         self.seen += said
         self.note(f"$ {commands.strip()}\n{said}")
-        if ended.returncode and not shown:
+        if ended.returncode and not shown and not self.overlooks_errors:
             raise RunbookMismatch(f"ended with {ended.returncode}:\n{commands}\n{said}")
         return said
 

@@ -27,6 +27,8 @@ class Service(Broker):
         # `before` is a command prefix, `first` holds leading arguments, and `tools` runs the CLI commands.
         super().__init__([*before, program, *first], folder, settings)
         self.data, self.tools = data or self.data, tools or program
+        self.must_get_ready = True
+        """Whether `systemctl start` waits until the broker is ready, or only until it answers."""
         for pipe in ("ask", "said"):
             os.mkfifo(folder / pipe)
         threading.Thread(target=self.serve, daemon=True).start()
@@ -52,8 +54,12 @@ class Service(Broker):
             (self.folder / "said").write_text(f"{code}\n")
 
     def start_unless_running(self) -> None:
-        if self.child is None or self.child.poll() is not None:
+        if self.child is not None and self.child.poll() is None:
+            return
+        if self.must_get_ready:
             self.start()
+        else:
+            self.restart()
 
     def stop(self) -> int | None:
         """Like `systemctl stop`, it accepts a broker that has ended already."""

@@ -204,6 +204,23 @@ class Stage(contextlib.ExitStack):
         Reader(alert or self.alert, self.service, self.run.prometheus).follow(hands, cases, finds)
         self.say(f"runbook {alert or self.alert} was followed")
 
+    def follow_in_vain(
+        self,
+        hands: Mapping[str, Hand] | None = None,
+        cases: Collection[str] = (),
+        finds: Mapping[str, str] | None = None,
+        alert: str = "",
+    ) -> str:
+        """Follows the runbook with a cure that does not work. Its last check must fail, and the text says how."""
+        if self.service is None:
+            raise RuntimeError("no broker yet")
+        service = self.service
+        service.must_get_ready = False
+        failure = Reader(alert or self.alert, service, self.run.prometheus).follow_in_vain(hands, cases, finds)
+        service.must_get_ready = True
+        self.say(f"the last check of runbook {alert or self.alert} fails without the cure")
+        return failure
+
     def clears(self) -> None:
         self.cleared_s = self.becomes("clears", lambda state: state != "firing")
         self.say(f"is clear after {self.cleared_s:.0f} s")
