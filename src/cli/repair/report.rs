@@ -29,6 +29,13 @@ pub(super) fn plan(plan: &Plan<'_>) -> String {
             ));
         }
         lines.extend(log.plan.incomplete.iter().map(|incomplete| incomplete_line(plan, log, incomplete)));
+        lines.extend(log.plan.unnamed.iter().map(|offsets| {
+            format!(
+                "incomplete: {dir}: committed transactions that cannot be named may have lost records at {}; their \
+                 records in other partitions and their consumer offsets stay",
+                offsets_text(offsets)
+            )
+        }));
         lines.extend(log.plan.unknown.iter().map(|(id, offset)| {
             format!(
                 "unknown: {dir}: nothing tells how the transaction of {} at offset {offset} ended: find out from its other \
@@ -64,6 +71,7 @@ fn mend_line(plan: &Plan<'_>, log: &DamagedLog<'_>, Mend { place: (path, byte), 
 
 fn offsets_text(offsets: &Range<Offset>) -> String {
     match offsets.end.saturating_sub(1) {
+        _ if offsets.end == Offset::MAX => format!("offsets from {} on", offsets.start),
         last if last == offsets.start => format!("offset {last}"),
         last => format!("offsets {} to {last}", offsets.start),
     }

@@ -576,3 +576,39 @@ fn the_transactions_that_lose_records_are_named() {
     }
     assert!(named > 3, "{named}");
 }
+
+#[test]
+fn transactions_that_are_lost_whole_are_announced_without_their_names() {
+    type Harm = fn(&Data, &[PathBuf]);
+    let harms: [(&str, Harm); 4] = [
+        ("a segment", |data, logs| data.remove(&logs[1])),
+        ("the last segment", |data, logs| data.remove(&logs[logs.len() - 1])),
+        ("half a segment", |data, logs| data.disk.damage(&logs[0], |bytes| bytes[400..].fill(0)).unwrap()),
+        ("all files", |data, _| data.files("").keys().for_each(|path| data.remove(path))),
+    ];
+    for is_transactional in [true, false] {
+        let mut harness = Harness::new(HarnessOptions { segment_bytes: 900, ..HarnessOptions::default() });
+        let part = harness.topic("t", 1)[0];
+        let producer = harness.init("a");
+        for sequence in 0..40 {
+            if is_transactional {
+                harness.add("a", producer, &[part]);
+                harness.produce("a", (producer, sequence), part);
+                harness.end("a", producer, Outcome::Commit).unwrap();
+            } else {
+                harness.plain("v", part).unwrap();
+            }
+        }
+        let sound = Data::left_by(harness, true, part, Vec::new());
+        for (what, harm) in harms {
+            let mut data = sound.copy();
+            harm(&data, &data.files(".log").into_keys().collect::<Vec<_>>());
+            let Repaired { text, lost, .. } = data.repair(&give_up(), None, None);
+            let announced =
+                text.lines().filter(|line| line.contains("transactions that cannot be named")).collect::<Vec<_>>();
+            assert!(!lost.is_empty() && announced.len() == usize::from(is_transactional), "{what}:\n{text}");
+            let offsets = format!("offsets {} to {}", lost[0].start, lost[0].end - 1);
+            assert!(announced.iter().all(|line| line.contains(&offsets)), "{what}:\n{text}");
+        }
+    }
+}

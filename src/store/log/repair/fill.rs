@@ -117,6 +117,7 @@ impl Planner<'_> {
                 let bytes = pos..window.end();
                 self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: Losses::Accept });
                 self.note((segment, pos), offset..offset, MendKind::Truncated);
+                self.note_unnamed(offset..Offset::MAX);
             }
         }
         Ok(true)
@@ -154,6 +155,17 @@ impl Planner<'_> {
                 let place = (self.files.layout.location.path(segment, FileKind::Log), pos);
                 self.plan.mends.push(Mend { place, offsets, kind });
             }
+        }
+    }
+
+    /// Adds offsets that are lost together with the headers of their batches.
+    fn note_unnamed(&mut self, offsets: Range<Offset>) {
+        if !self.state.is_transactional {
+            return;
+        }
+        match self.plan.unnamed.last_mut() {
+            Some(last) if last.end >= offsets.start => last.end = last.end.max(offsets.end),
+            Some(_) | None => self.plan.unnamed.push(offsets),
         }
     }
 
@@ -316,6 +328,7 @@ impl Planner<'_> {
             self.push(Part::Bytes(header_only(bytes, header)));
             return Ok(());
         }
+        self.note_unnamed(offsets.clone());
         // Offsets that had no marker are no place for one either.
         self.outcomes.lose(if data.is_some() { offsets.end..offsets.end } else { offsets.clone() });
         let mut start = offsets.start;

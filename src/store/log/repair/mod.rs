@@ -108,6 +108,8 @@ pub struct LogPlan {
     /// The markers that are written among lost offsets: offset, producer id and outcome.
     pub markers: Vec<(Offset, i64, Outcome)>,
     pub incomplete: Vec<Incomplete>,
+    /// The lost offsets that may have had whole transactions, of which nothing is left to name them.
+    pub unnamed: Vec<Range<Offset>>,
     /// The transactions whose outcome the operator must name, by producer id and first offset.
     pub unknown: Vec<(i64, Offset)>,
     /// Why the log cannot be repaired at all.
