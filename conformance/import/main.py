@@ -82,6 +82,7 @@ def streams(_):
         before = verify(source, instance)
         instance.stop()
         until("the group is empty and the import ends", lambda: run_import(WORK / "streams").returncode == 0)
+        verified = succeeds(run_import(WORK / "streams", "--verify")).strip()
         copy = serving(WORK / "streams")
         topics = sorted(name for name in source.admin.list_topics(timeout=WAIT_S).topics if not name.startswith("__"))
         for topic in topics:
@@ -98,7 +99,7 @@ def streams(_):
     copy.kill()
     return (
         f"{len(topics)} topics are the same, with {aborted} aborted results and a changelog compacted to {kept}; "
-        f"{before} orders on Kafka and {after - before} on oncelog count once"
+        f"{before} orders on Kafka and {after - before} on oncelog count once; {verified}"
     )
 
 
@@ -157,14 +158,18 @@ def secured(_):
         refused(as_user("bob"), "--without acls")
         refused(as_user("admin", into=other), "holds other data")
         same("the other directory", {"notes.txt": "mine"}, {file.name: file.read_text() for file in other.iterdir()})
-        report = succeeds(as_user("admin"))
+        report = succeeds(as_user("admin", "--verify"))
         print(report)
         for line in ("ACLs: 3", "quotas: 1", "transactional ids: 1", "passwords of alice", "request_percentage"):
             check(line in report, f"the report lacks {line}")
+        check("verified: 1 records" in report, "the records were not compared")
         copy = serving(directory)
         same("records", source.read("orders"), copy.read("orders"))
         same("retention", "-1", copy.config("orders", "retention.ms"))
         copy.kill()
+        source.write("orders", [Record(0, b"key", b"late")])
+        late = as_user("admin", "--verify")
+        check(late.returncode and "orders-0 ends at offset 4" in late.stderr, f"a late record is not named: {late}")
     return "eight refusals of one sentence each"
 
 
@@ -186,10 +191,10 @@ def large(options):
         except FileNotFoundError:
             return 0
 
-    def watched(kill_at_bytes=None):
+    def watched(kill_at_bytes=None, flags=()):
         """Returns how long the import took until its last pass, which is mostly a pause."""
         began, took = time.monotonic(), None
-        process = launch.Process(import_command(directory), WORK / "import.log", ENVIRONMENT)
+        process = launch.Process(import_command(directory, *flags), WORK / "import.log", ENVIRONMENT)
         child = process.spawn()
         while child.poll() is None:
             # Until the next poll, the process is at least a zombie.
@@ -229,6 +234,7 @@ def large(options):
             "a broker starts on an unfinished import",
         )
         watched()
+        watched(flags=["--verify"])
         for partition in range(4):
             logs = [
                 sorted((root / f"bulk-{partition}").glob("*.log")) for root in (WORK / "large-kafka/log", directory)

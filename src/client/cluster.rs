@@ -184,8 +184,21 @@ impl Cluster {
         &mut self,
         topics: Option<Vec<MetadataRequestTopic>>,
     ) -> Result<MetadataResponse, ClientError> {
+        self.metadata_from(BOOTSTRAP_NODE, 4..=9, topics).await
+    }
+
+    /// Asks one broker. An answer without brokers is no answer: Kafka gives it until it has heard from its controller.
+    pub(super) async fn metadata_from(
+        &mut self,
+        node: i32,
+        versions: RangeInclusive<i16>,
+        topics: Option<Vec<MetadataRequestTopic>>,
+    ) -> Result<MetadataResponse, ClientError> {
         let request = MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false);
-        let response = self.call_node(BOOTSTRAP_NODE, 4..=9, &request).await?;
+        let response = self.call_node(node, versions, &request).await?;
+        if response.brokers.is_empty() {
+            return Err(ClientError::Unreachable("the broker is still starting: it knows no broker yet".to_owned()));
+        }
         self.nodes = response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect();
         for topic in &response.topics {
             let name = topic.name.as_ref().map_or("", |name| name.as_str());
@@ -295,7 +308,7 @@ impl Cluster {
     }
 }
 
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
+pub(super) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, too

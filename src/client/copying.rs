@@ -3,13 +3,14 @@
 use bytes::Bytes;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{
     BrokerId, DescribeClientQuotasRequest, DescribeTransactionsRequest, FetchRequest, ListConfigResourcesRequest,
-    ListTransactionsRequest, MetadataRequest, OffsetFetchRequest,
+    ListTransactionsRequest, OffsetFetchRequest,
 };
 
-use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, Configured, PartitionName};
+use super::cluster::{Recipient, UNKNOWN_TOPIC_OR_PARTITION, is_retriable, text};
+use super::{ClientError, Cluster, Configured, PartitionName, Topic, topics};
 use crate::engine::quota::QuotaChange;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{Producer, SortedMap, TopicId, sort_by};
@@ -17,6 +18,7 @@ use crate::engine::{Producer, SortedMap, TopicId, sort_by};
 /// The limit for one response. A larger first batch comes whole.
 const FETCH_BYTES: i32 = 8 << 20;
 const IDS_PER_REQUEST: usize = 500;
+const OFFSET_OUT_OF_RANGE: i16 = 1;
 const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
 
 /// A transactional id as its coordinator describes it.
@@ -31,13 +33,55 @@ pub struct TransactionDetails {
     pub topics: Vec<String>,
 }
 
+/// All topics, as one broker knows them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Listing {
+    pub cluster_id: Option<String>,
+    /// The node ids of all brokers.
+    pub brokers: Vec<i32>,
+    pub topics: Vec<ListedTopic>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedTopic {
+    pub topic: Topic,
+    /// A broker that is too old to have ids gives none.
+    pub id: Option<TopicId>,
+    /// With an error, partitions may be missing.
+    pub error_code: i16,
+}
+
 impl Cluster {
-    /// Returns the id of each topic. A broker that is too old to have ids gives none.
-    pub async fn topic_ids(&mut self) -> Result<SortedMap<String, TopicId>, ClientError> {
-        let request = MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
-        let topics = self.call(&Recipient::AnyBroker, 4..=12, &request).await?.topics.into_iter();
-        let known = topics.filter(|topic| !topic.topic_id.is_nil());
-        Ok(known.filter_map(|topic| Some((topic.name?.to_string(), TopicId(topic.topic_id.into_bytes())))).collect())
+    pub async fn listing(&mut self, broker: &Recipient) -> Result<Listing, ClientError> {
+        let node = self.find(broker).await?;
+        let response = self.metadata_from(node, 4..=12, None).await?;
+        let listed = |metadata: &MetadataResponseTopic| ListedTopic {
+            topic: topics::topic(metadata),
+            id: (!metadata.topic_id.is_nil()).then(|| TopicId(metadata.topic_id.into_bytes())),
+            error_code: metadata.error_code,
+        };
+        Ok(Listing {
+            cluster_id: response.cluster_id.as_deref().map(str::to_owned),
+            brokers: self.nodes(),
+            topics: response.topics.iter().map(listed).collect(),
+        })
+    }
+
+    /// Returns false only if the broker says that there is no such topic.
+    pub async fn has_topic(&mut self, name: &str) -> Result<bool, ClientError> {
+        match self.topic(name).await {
+            Err(error) if error.code() == Some(UNKNOWN_TOPIC_OR_PARTITION) => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
+    /// Returns false only if the leader says that its log does not have the offset. Its high watermark can be lower for a
+    /// while after an election or a restart.
+    pub async fn reaches(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
+        match self.stored_batches(part, offset).await {
+            Err(error) if error.code() == Some(OFFSET_OUT_OF_RANGE) => Ok(false),
+            fetched => fetched.map(|_| true),
+        }
     }
 
     /// Returns the stored batches from the one that holds `offset` on, with markers and aborted records. The last may be
@@ -88,6 +132,9 @@ impl Cluster {
             Ok(response) if response.error_code == 0 => {
                 Ok(Some(response.config_resources.iter().map(|it| it.resource_name.to_string()).collect()))
             }
+            Ok(response) if is_retriable(response.error_code) => {
+                Err(ClientError::Refused { what: "ListConfigResources", code: response.error_code })
+            }
             Err(error) if error.may_pass() || matches!(error, ClientError::TimedOut { .. }) => Err(error),
             Ok(_) | Err(_) => Ok(None),
         }
@@ -107,6 +154,9 @@ impl Cluster {
                 let ids = some.iter().map(|listed| listed.transactional_id.clone()).collect();
                 let request = DescribeTransactionsRequest::default().with_transactional_ids(ids);
                 let mut described = self.call(&coordinator, 0..=0, &request).await?.transaction_states;
+                if described.len() < some.len() {
+                    return Err(ClientError::protocol("DescribeTransactions", "the response omits a transactional id"));
+                }
                 described.retain(|one| one.error_code != TRANSACTIONAL_ID_NOT_FOUND);
                 all.extend(described.into_iter().map(details).collect::<Result<Vec<_>, _>>()?);
             }
@@ -122,8 +172,9 @@ impl Cluster {
         }
         let response = self.call(&Recipient::AnyBroker, 0..=1, &DescribeClientQuotasRequest::default()).await?;
         ClientError::check_code("DescribeClientQuotas", response.error_code, None)?;
+        let omitted = || ClientError::protocol("DescribeClientQuotas", "the response has no list of quotas");
         let mut all = Vec::new();
-        for entry in response.entries.unwrap_or_default() {
+        for entry in response.entries.ok_or_else(omitted)? {
             let parts = entry
                 .entity
                 .iter()

@@ -22,7 +22,7 @@ mod share_groups;
 mod topics;
 
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
-pub use copying::TransactionDetails;
+pub use copying::{ListedTopic, Listing, TransactionDetails};
 pub use error::ClientError;
 pub use groups::{GroupDetails, GroupOverview, MemberDetails};
 pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};

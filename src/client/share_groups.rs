@@ -84,8 +84,12 @@ impl Cluster {
         let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(name).into()).with_topics(None);
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
         let (version, body) = self.call_undecoded(&Recipient::Group(name.to_owned()), 0..=1, &request).await?;
+        let groups = read_start_offsets(version, &body).map_err(|error| unreadable(API, &error))?;
+        if groups.is_empty() {
+            return Err(ClientError::protocol(API, "the response omits the group"));
+        }
         let mut starts = SortedMap::new();
-        for group in read_start_offsets(version, &body).map_err(|error| unreadable(API, &error))? {
+        for group in groups {
             ClientError::check_code(API, group.error_code, None)?;
             for (topic, one) in group.topics.iter().flat_map(|(name, _, all)| all.iter().map(move |one| (name, one))) {
                 ClientError::check_code(API, one.error_code, None)?;

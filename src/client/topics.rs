@@ -210,7 +210,7 @@ impl Cluster {
     }
 }
 
-fn topic(metadata: &MetadataResponseTopic) -> Topic {
+pub(super) fn topic(metadata: &MetadataResponseTopic) -> Topic {
     let partition = |partition: &MetadataResponsePartition| Partition {
         index: partition.partition_index,
         leader: partition.leader_id.0,

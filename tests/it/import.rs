@@ -2,27 +2,22 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests play the operator, who has files and processes")]
 
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+mod doubts;
+
+use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::SeqCst;
-use std::{fs, thread};
 
-use bytes::Bytes;
-use kafka_protocol::messages::{FetchResponse, ListConfigResourcesRequest};
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::messages::ListConfigResourcesRequest;
 use tempfile::TempDir;
 
 use crate::process::child::{Said, Server, eventually, free_port, run};
 use crate::process::{PROGRAM, oncelog, serve};
+use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
-use crate::raw::{Client, framed};
 use crate::sign_in::SignIn;
 
 const INVALID_PRODUCER_EPOCH: i16 = 47;
@@ -34,7 +29,7 @@ fn command(source: &Server, dir: &TempDir, flags: &[&str]) -> Command {
     command
 }
 
-fn import(source: &Server, dir: &TempDir, flags: &[&str]) -> Said {
+pub(crate) fn import(source: &Server, dir: &TempDir, flags: &[&str]) -> Said {
     run(&mut command(source, dir, flags))
 }
 
@@ -53,7 +48,7 @@ impl Drop for Killed {
     }
 }
 
-fn start(dir: TempDir) -> Server {
+pub(crate) fn start(dir: TempDir) -> Server {
     Server::on(dir, Path::new(PROGRAM), &[], &[])
 }
 
@@ -195,48 +190,41 @@ fn a_mistake_gets_one_sentence_and_creates_nothing() {
     assert_says(&as_user("a", "p", &[]), 0, &["ACLs: 4", "the SCRAM passwords of a, b, c, d"]);
 }
 
-/// Passes requests on to `source`, one at a time. Once armed with a number, it empties that many answers to Fetch.
-fn relay(mut client: TcpStream, source: SocketAddr, to_empty: &AtomicUsize) -> io::Result<()> {
-    let frame = |from: &mut TcpStream| {
-        let mut length = [0; 4];
-        from.read_exact(&mut length)?;
-        let mut body = vec![0; u32::from_be_bytes(length) as usize];
-        from.read_exact(&mut body).map(|()| body)
-    };
-    let mut broker = TcpStream::connect(source)?;
-    loop {
-        let request = frame(&mut client)?;
-        broker.write_all(&framed(&request))?;
-        let mut answer = frame(&mut broker)?;
-        if request[..4] == [0, 1, 0, 12] && to_empty.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
-            let mut response = FetchResponse::decode(&mut Bytes::from(answer.split_off(5)), 12).unwrap();
-            response.responses[0].partitions[0].records = Some(Bytes::new());
-            response.encode(&mut answer, 12).unwrap();
-        }
-        client.write_all(&framed(&answer))?;
-    }
-}
-
 #[test]
-fn an_empty_answer_is_not_taken_for_a_compacted_tail() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let source = serve(&[&format!("listeners.external.advertised={}", listener.local_addr().unwrap())]);
-    let (address, to_empty) = (source.address(), Arc::new(AtomicUsize::new(0)));
-    let shared = Arc::clone(&to_empty);
-    thread::spawn(move || {
-        for (client, to_empty) in listener.incoming().flatten().zip(std::iter::repeat(shared)) {
-            thread::spawn(move || relay(client, address, &to_empty));
-        }
-    });
-    let (mut client, dir) = (source.connect(), TempDir::new().unwrap());
-    client.create_topic_with("t", 1, &[("cleanup.policy", "compact")]);
-    let keyed = Batch { records: vec![(Some(b"key".to_vec()), Some(b"value".to_vec()))], ..Batch::plain(1) };
-    assert_eq!(client.produce("t", 0, None, &keyed).code, 0);
-    to_empty.store(usize::MAX, SeqCst);
-    assert_says(&import(&source, &dir, &["--timeout-s", "1"]), 1, &["no whole batch of t-0 at offset 0"]);
-    to_empty.store(3, SeqCst);
-    assert_says(&import(&source, &dir, &[]), 0, &[]);
-    assert_same(&source, &start(dir), 0);
+fn verify_compares_every_record_and_names_the_first_differences() {
+    let filled = |values: [(&str, bool); 2]| {
+        let server = serve(&[]);
+        let mut client = server.connect();
+        client.create_topic("t", 2);
+        values.into_iter().for_each(|(value, commit)| _ = write(&mut client, value, commit));
+        server
+    };
+    let (source, dir) = (filled([("a", true), ("b", false)]), TempDir::new().unwrap());
+    let verified = "verified: 4 records in 2 partitions are the same";
+    assert_says(&import(&source, &dir, &["--verify"]), 0, &["topics: 1", verified]);
+    let files = crate::verify::state(&dir.path().join("data"));
+    assert_says(&import(&source, &dir, &["--verify"]), 0, &[verified]);
+    assert_says(&import(&source, &dir, &["--verify", "--topic", "other"]), 1, &["nothing was compared"]);
+    assert_eq!(crate::verify::state(&dir.path().join("data")), files);
+
+    let other = filled([("x", true), ("b", true)]);
+    let named = ["t-0: offset 0 differs in its value", "t-0: offset 1 differs in its value"];
+    assert_says(&import(&other, &dir, &["--verify"]), 1, &named);
+
+    let mut client = source.connect();
+    assert_eq!(client.delete_records(2, "t", 0, 1), (0, 1));
+    assert_says(
+        &import(&source, &dir, &["--verify"]),
+        0,
+        &["verified: 3 records", "1 offsets that the source has deleted"],
+    );
+    assert_eq!(client.produce("t", 1, None, &Batch::plain(3)).code, 0);
+    client.create_topic("late", 1);
+    let named = ["the topic late is missing from the copy", "t-1 ends at offset 3, and its copy at 0"];
+    assert_says(&import(&source, &dir, &["--verify"]), 1, &named);
+
+    crate::scrub::flip_last_byte(&dir.path().join(format!("data/t-0/{:020}.log", 0)));
+    assert_says(&import(&source, &dir, &["--verify"]), 1, &["the copy is damaged: t-0/"]);
 }
 
 #[test]

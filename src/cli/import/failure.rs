@@ -17,6 +17,9 @@ pub(super) enum Failure {
     Store(#[from] StoreError),
     #[error("the source gives no whole batch of {}-{} at offset {}", .0.topic, .0.index, .1)]
     Unread(PartitionName, Offset),
+    /// The source has answered without an error, but with less than it must have.
+    #[error("the source gives no definite answer: {0}")]
+    Unsure(String),
     #[error("{0}")]
     Final(String),
 }
@@ -42,7 +45,7 @@ impl Failure {
 
     /// Whether another pass may do better, with new leaders, connections and log starts.
     pub(super) fn may_pass(&self) -> bool {
-        let Self::Source(error) = self else { return matches!(self, Self::Unread(..)) };
+        let Self::Source(error) = self else { return matches!(self, Self::Unread(..) | Self::Unsure(_)) };
         error.may_pass()
             || matches!(error, ClientError::TimedOut { .. })
             || error.code().is_some_and(|code| MOVED.contains(&code))

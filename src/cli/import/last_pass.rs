@@ -24,11 +24,13 @@ const UNFINISHED: [&str; 4] = ["Ongoing", "PrepareCommit", "PrepareAbort", "Prep
 pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bool) -> Result<String, Failure> {
     copier.display.stage("making sure that the source is at rest");
     copier.pass(Depth::Thorough).await?;
-    let before = State::read(&mut copier.source, copier.selection, config).await?;
+    let before = read_state(&mut copier, config).await?;
     tokio::time::sleep(QUIET).await;
     copier.pass(Depth::Quick).await?;
-    let state = State::read(&mut copier.source, copier.selection, config).await?;
+    let mut state = read_state(&mut copier, config).await?;
     let mut obstacles = activity(&copier, &before, &state);
+    obstacles.extend(vanished(&before, &state));
+    let repeated = state.resume_share_groups(&|part| copier.copied.get(part).map(|copied| copied.offsets.end));
     if obstacles.is_empty() || even_active {
         let rows = store(&mut copier, &state)?;
         obstacles.extend(differences(&mut copier, &rows).await?);
@@ -37,12 +39,38 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
         let advice = "stop its clients, end these transactions, and run this command again";
         return Err(Failure::Final(format!("the source is still in use: {advice}\n{}", lines(&obstacles).trim_end())));
     }
-    let report = report(&copier, &state, (config, &obstacles))?;
+    let report = report(&copier, &state, config)? + &repeated_jobs(&repeated) + &verdict(&obstacles);
     let positions = state.groups.values().flat_map(|group| group.positions.values());
     let epochs = copier.copied.values().map(|copied| copied.epoch).chain(positions.map(|it| it.leader_epoch));
     let highest = epochs.max().unwrap_or(0);
     copier.target.finish(highest)?;
     Ok(report)
+}
+
+async fn read_state(copier: &mut Copier<'_>, config: &Config) -> Result<State, Failure> {
+    let mut patience = copier.patience();
+    loop {
+        match Box::pin(State::read(&mut copier.source, copier.selection, config)).await {
+            Ok(state) => return Ok(state),
+            Err(failure) => patience.wait(failure, &copier.display).await?,
+        }
+    }
+}
+
+/// Names what the second of two answers lacks. It was deleted in between, or that answer was not complete.
+fn vanished(before: &State, state: &State) -> Vec<String> {
+    let groups = before.groups.keys().filter(|name| !state.groups.contains_key(*name));
+    let mut found: Vec<String> = groups.map(|name| format!("the group {name} is no longer listed")).collect();
+    let ids: SortedSet<&str> = state.transactions.iter().map(|it| it.id.as_str()).collect();
+    let gone = before.transactions.iter().filter(|it| !ids.contains(it.id.as_str()));
+    found.extend(gone.map(|it| format!("the transactional id {} is no longer listed", it.id)));
+    if before.acls != state.acls {
+        found.push("the ACLs are changing".to_owned());
+    }
+    if before.quotas != state.quotas {
+        found.push("the quotas are changing".to_owned());
+    }
+    found
 }
 
 fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
@@ -79,7 +107,10 @@ fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
     for (name, group) in &state.groups {
         found.extend(match (&group.active_state, before.groups.get(name)) {
             (Some(state), _) => Some(format!("the group {name} has members, and is {state}")),
-            (None, earlier) if earlier.is_some_and(|earlier| earlier.positions == group.positions) => None,
+            (None, Some(earlier)) if earlier == group => None,
+            (None, Some(earlier)) if earlier.positions == group.positions => {
+                Some(format!("the group {name} is changing"))
+            }
             (None, _) => Some(format!("the group {name} is committing offsets")),
         });
     }
@@ -130,7 +161,7 @@ fn difference(copy: Option<Offset>, source: Option<Offset>) -> Option<String> {
     }
 }
 
-fn report(copier: &Copier<'_>, state: &State, (config, obstacles): (&Config, &[String])) -> Result<String, Failure> {
+fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String, Failure> {
     let stored = copier.target.stored()?;
     let groups: SortedSet<_> =
         stored.offsets.iter().map(|((id, _), _)| id).chain(stored.windows.iter().map(|((id, _), _)| id)).collect();
@@ -156,16 +187,30 @@ fn report(copier: &Copier<'_>, state: &State, (config, obstacles): (&Config, &[S
     if !stored.acls.is_empty() && !config.acl.enabled {
         report += "the ACLs are enforced only with acl.enabled = true\n";
     }
-    Ok(match obstacles {
-        [] => report + "every partition ends at the same offset on both sides, and nobody used the source meanwhile\n",
-        _ => format!(
-            "{report}warning: use this copy only for a rehearsal, because the source was in use:\n{}",
-            lines(obstacles)
-        ),
-    })
+    Ok(report)
 }
 
-fn lines(all: &[String]) -> String {
+fn repeated_jobs(groups: &[String]) -> String {
+    match groups {
+        [] => String::new(),
+        _ => {
+            format!("warning: the source does not tell which jobs of an unfinished queue are done:\n{}", lines(groups))
+        }
+    }
+}
+
+fn verdict(obstacles: &[String]) -> String {
+    match obstacles {
+        [] => {
+            "every partition ends at the same offset on both sides, and nobody used the source meanwhile\n".to_owned()
+        }
+        _ => {
+            format!("warning: use this copy only for a rehearsal, because the source was in use:\n{}", lines(obstacles))
+        }
+    }
+}
+
+pub(super) fn lines(all: &[String]) -> String {
     let more = (all.len() > NAMED).then(|| format!("and {} more", all.len() - NAMED));
     all.iter().take(NAMED).chain(&more).map(|line| format!("  {line}\n")).collect()
 }

@@ -17,7 +17,7 @@ use crate::engine::partition::{Aborted, OpenTransaction, Partition};
 use crate::engine::{Now, Offset, SortedSet};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::log::{Log, LogFacts, Replay};
+use crate::store::log::{Log, LogFacts, LogReader, Replay};
 
 /// The most offsets that one batch can take up.
 const GAP_OFFSETS: Offset = i32::MAX as Offset;
@@ -27,6 +27,13 @@ const MAX_GAP_OFFSETS: Offset = GAP_OFFSETS << 12;
 /// for a log that has had millions.
 const REMEMBERED_BATCHES: i64 = 20_000;
 const MAGIC_AT: usize = 16;
+/// The settings of a log that gets no batches.
+const UNWRITTEN: SegmentSettings = SegmentSettings {
+    segment_bytes: 1 << 30,
+    segment_index_bytes: 10 << 20,
+    index_interval_bytes: 4096,
+    segment_ms: i64::MAX,
+};
 
 /// The whole batches of a Fetch response, whose checksums are verified.
 #[derive(Default)]
@@ -58,6 +65,10 @@ impl Fetched {
 
     pub(super) fn end(&self) -> Option<Offset> {
         self.0.last().map(|(header, _)| header.next_offset())
+    }
+
+    pub(super) fn into_batches(self) -> Vec<(Header, Bytes)> {
+        self.0
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -109,6 +120,14 @@ impl Replay for Producers {
         }
         self.state.replay(header, control, self.now)
     }
+}
+
+/// Opens a finished copy for reading. `disk` must keep the changes of recovery in memory.
+pub(super) fn reader(disk: &Arc<dyn Disk>, dir: &Path, facts: LogFacts<'_>) -> Result<LogReader, StoreError> {
+    let state = Partition::new(facts.log_start, facts.log_start);
+    let mut producers = Producers { state, now: Now { mono_ms: 0, wall_ms: 0 } };
+    let (log, _) = Log::open(Arc::clone(disk), dir, UNWRITTEN, facts, &mut producers)?;
+    Ok(log.reader())
 }
 
 impl LogCopy {

@@ -3,21 +3,27 @@
 //! 1. It checks the directory, and reads everything but the records once, so that a missing right shows at once.
 //! 2. A *pass* (`passes.rs`) brings topics and logs up to the source's ends. `--follow` repeats that for ever.
 //! 3. The *last pass* (`last_pass.rs`) makes sure that the source is at rest, and stores the rest of its state (`state.rs`).
+//! 4. `--verify` then compares both sides record by record (`verify.rs`).
 //!
 //! A kill or a power cut may come at any time. No broker starts until the last pass has removed `import.unfinished`.
 
+mod compare;
 mod failure;
 mod last_pass;
+mod listing;
 mod log_copy;
 mod passes;
+mod patience;
+mod queues;
 mod selection;
 mod state;
 mod target;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod verify;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgAction, Args};
@@ -32,6 +38,7 @@ use passes::{Copier, Depth};
 use selection::Selection;
 use state::State;
 use target::Target;
+use verify::Verifier;
 
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 
@@ -53,6 +60,9 @@ pub struct Import {
     /// Finish although clients still use the source, for a rehearsal: transactions may be torn
     #[arg(long, conflicts_with = "follow")]
     even_active: bool,
+    /// Compare every record with the source's after the last pass; a finished import is only compared
+    #[arg(long, conflicts_with = "follow")]
+    verify: bool,
     /// Give up when the source has not answered for N seconds; --follow never does
     #[arg(long = "timeout-s", value_name = "N", default_value = "30", value_parser = values::seconds)]
     timeout: Duration,
@@ -63,20 +73,46 @@ pub struct Import {
 impl Import {
     /// Returns the report.
     pub fn run(&self, config: &Config) -> Result<String, String> {
-        block_on(Box::pin(self.import(config)))?.map_err(|failure| failure.to_string())
+        let root = self.dir.as_ref().unwrap_or(&config.data_dir);
+        let mut report = String::new();
+        if !(self.verify && target::is_finished(root)) {
+            report = block_on(Box::pin(self.import(root, config)))?.map_err(|failure| failure.to_string())?;
+        }
+        if !self.verify {
+            return Ok(report);
+        }
+        match block_on(Box::pin(self.compare(root, config)))? {
+            Ok(verified) => Ok(report + &verified),
+            Err(failure) if report.is_empty() => Err(failure.to_string()),
+            Err(failure) => Err(format!("{failure}\nbefore that, this was {}", report.trim_end())),
+        }
     }
 
-    async fn import(&self, config: &Config) -> Result<String, Failure> {
-        let root = self.dir.as_ref().unwrap_or(&config.data_dir);
-        target::refuse_other_data(root)?;
+    async fn connect(&self) -> Result<Cluster, Failure> {
         let bootstrap = self.credentials.bootstrap(&self.from).map_err(Failure::Final)?;
-        let mut source =
-            Cluster::connect(&bootstrap, "oncelog-import", self.timeout).await.map_err(Failure::to_connect)?;
+        Cluster::connect(&bootstrap, "oncelog-import", self.timeout).await.map_err(Failure::to_connect)
+    }
+
+    async fn compare(&self, root: &Path, config: &Config) -> Result<String, Failure> {
+        let verifier = Verifier {
+            source: self.connect().await?,
+            selection: &self.selection,
+            levels: config.broker_levels(),
+            clock: Clock::system(),
+            timeout: self.timeout,
+        };
+        verifier.run(root).await
+    }
+
+    async fn import(&self, root: &Path, config: &Config) -> Result<String, Failure> {
+        target::refuse_other_data(root)?;
+        let mut source = self.connect().await?;
+        let source_id = source.id().await?;
         let levels = config.broker_levels();
-        topics::preflight(&mut source, &self.selection, &levels).await?;
+        topics::preflight(&mut source, &source_id, &self.selection, &levels).await?;
         State::read(&mut source, &self.selection, config).await?;
         let clock = Clock::system();
-        let target = Target::open(root, &source.id().await?, clock.now().wall_ms)?;
+        let target = Target::open(root, &source_id, clock.now().wall_ms)?;
         let patience = (!self.follow).then_some(self.timeout);
         let mut copier = Copier::new(source, target, (&self.selection, levels), clock, patience);
         copier.pass(Depth::Thorough).await?;

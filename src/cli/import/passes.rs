@@ -4,20 +4,21 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::failure::Failure;
+use super::listing::{self, Asked, Obsolete, Selected};
 use super::log_copy::{Fetched, LogCopy};
+use super::patience::Patience;
 use super::selection::Selection;
 use super::target::Target;
 use super::topics;
 use crate::cli::progress::Display;
 use crate::cli::size;
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Topic};
+use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use crate::clock::Clock;
 use crate::engine::catalog::{BrokerLevels, LogSettings};
 use crate::engine::partition::OpenTransaction;
 use crate::engine::{Offset, SortedMap, SortedSet};
 use crate::store::StoreError;
 
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// After this much, a log is flushed and gets a recovery point.
 const CHECKPOINT_BYTES: u64 = 512 << 20;
 /// How many producers of a partition are kept for the report.
@@ -27,7 +28,7 @@ const NAMED_PRODUCERS: usize = 8;
 pub(super) enum Depth {
     /// Only new topics and the logs that have grown are looked at.
     Quick,
-    /// All configs are read, and the last batch of every log is compared with the source's.
+    /// All brokers are asked for the topics, all configs are read, and the last batch of every log is compared with the source's.
     Thorough,
 }
 
@@ -49,7 +50,7 @@ pub(super) struct Copier<'a> {
     levels: BrokerLevels,
     pub(super) clock: Clock,
     /// How long passes may fail without progress.
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     pub(super) display: Display,
     pub(super) copied: SortedMap<PartitionName, Copied>,
     /// The configs of each topic that cannot be set here.
@@ -73,42 +74,44 @@ impl<'a> Copier<'a> {
         target: Target,
         (selection, levels): (&'a Selection, BrokerLevels),
         clock: Clock,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Self {
         let (display, (copied, refused_configs, bytes, progress)) = (Display::new(clock.clone()), Default::default());
-        Self { source, target, selection, levels, clock, patience, display, copied, refused_configs, bytes, progress }
+        Self { source, target, selection, levels, clock, timeout, display, copied, refused_configs, bytes, progress }
     }
 
     /// Tries until a pass is complete.
     pub(super) async fn pass(&mut self, depth: Depth) -> Result<(), Failure> {
         self.copied.values_mut().for_each(|copied| copied.writers.clear());
-        let mut stuck_since = None;
+        let mut patience = self.patience();
         loop {
-            let (began, bytes) = (self.clock.now(), self.bytes);
+            let began = self.clock.now();
+            let bytes_before = self.bytes;
             let failure = match Box::pin(self.try_pass(depth)).await {
                 Ok(()) => return Ok(self.target.set_fresh(began.wall_ms)?),
                 Err(failure) => failure,
             };
-            let since_ms =
-                *stuck_since.insert(stuck_since.filter(|_| bytes == self.bytes).unwrap_or(self.clock.mono_ms()));
-            let stuck = Duration::from_millis((self.clock.mono_ms() - since_ms).unsigned_abs());
-            if !failure.may_pass() || self.patience.is_some_and(|patience| stuck >= patience) {
-                return Err(failure);
+            if self.bytes > bytes_before {
+                patience.renew();
             }
-            self.display.stage(&format!("trying again: {failure}"));
-            tokio::time::sleep(RETRY_PAUSE).await;
+            patience.wait(failure, &self.display).await?;
         }
     }
 
+    pub(super) fn patience(&self) -> Patience {
+        Patience::new(&self.clock, self.timeout)
+    }
+
     async fn try_pass(&mut self, depth: Depth) -> Result<(), Failure> {
-        let topics = topics::selected(&mut self.source, self.selection).await?;
-        self.update_topics(&topics, depth).await?;
-        let parts: Vec<PartitionName> = topics.iter().flat_map(Topic::parts).collect();
+        let topics = self.topics(depth).await?;
+        self.remove_obsolete(&topics).await?;
+        self.put_topics(&topics, depth).await?;
+        let parts: Vec<PartitionName> = topics.values().flat_map(|listed| listed.topic.parts()).collect();
         let starts = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         let ends = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
         let mut due = Vec::new();
         for part in parts {
-            let unlisted = || Failure::Final(format!("the source gives no offsets for {}-{}", part.topic, part.index));
+            let unlisted = || Failure::Unsure(format!("it gives no offsets for {}-{}", part.topic, part.index));
             let offsets = *starts.get(&part).ok_or_else(unlisted)?..*ends.get(&part).ok_or_else(unlisted)?;
             let known = self.copied.get_mut(&part).filter(|copied| copied.offsets.end == offsets.end);
             match known.filter(|_| depth == Depth::Quick) {
@@ -137,25 +140,39 @@ impl<'a> Copier<'a> {
         self.display.share("copying", (done, total), &format!("{total} offsets, {} so far", size::decimal(self.bytes)));
     }
 
-    async fn update_topics(&mut self, topics: &[Topic], depth: Depth) -> Result<(), Failure> {
-        let (ids, names) =
-            (self.source.topic_ids().await?, topics.iter().map(|it| it.name.as_str()).collect::<SortedSet<_>>());
+    /// One broker's word is enough for a quick pass that removes nothing.
+    async fn topics(&mut self, depth: Depth) -> Result<Selected, Failure> {
+        let Self { source, target, selection, .. } = self;
+        if depth == Depth::Quick {
+            let topics = listing::selected(source, &target.source_id, selection, Asked::OneBroker).await?;
+            if target.catalog.iter().all(|copy| matches!(listing::obsolete(copy, &topics, selection), Ok(None))) {
+                return Ok(topics);
+            }
+        }
+        listing::selected(source, &target.source_id, selection, Asked::AllBrokers).await
+    }
+
+    async fn remove_obsolete(&mut self, topics: &Selected) -> Result<(), Failure> {
         for old in self.target.catalog.iter().cloned().collect::<Vec<_>>() {
-            let why = match (names.contains(old.name.as_str()), ids.get(old.name.as_str())) {
-                (false, _) => "is not among the source's selected topics",
-                (true, Some(id)) if *id != old.id => "was deleted and created again",
-                (true, _) => continue,
-            };
-            self.display.stage(&format!("removing the copy of {}, which {why}", old.name));
+            let Some(why) = listing::obsolete(&old, topics, self.selection)? else { continue };
+            if why == Obsolete::Deleted {
+                listing::confirm_deleted(&mut self.source, old.name.as_str()).await?;
+            }
+            self.display.stage(&format!("removing the copy of {}, which {}", old.name, why.describe()));
             self.target.remove_topic(&old)?;
             self.copied.retain(|part, _| *part.topic != *old.name.as_str());
             self.refused_configs.remove(old.name.as_str());
         }
-        for Topic { name, partitions, .. } in topics {
+        Ok(())
+    }
+
+    async fn put_topics(&mut self, topics: &Selected, depth: Depth) -> Result<(), Failure> {
+        for (name, listed) in topics {
+            let partitions = listed.topic.partitions.len();
             let known = self.target.catalog.topic(name).map(|topic| topic.parts.len());
-            if depth == Depth::Thorough || known != Some(partitions.len()) {
+            if depth == Depth::Thorough || known != Some(partitions) {
                 let (settings, refused) = topics::settings(&mut self.source, name, &self.levels).await?;
-                self.target.put_topic((name, ids.get(name).copied()), partitions.len(), settings)?;
+                self.target.put_topic((name, listed.id), partitions, settings)?;
                 self.refused_configs.insert(name.clone(), refused);
             }
         }
@@ -213,13 +230,17 @@ impl<'a> Copier<'a> {
         if (1..offsets.start).contains(&copy.end()) {
             return outdated(copy, "the source has deleted records that were not copied yet");
         }
+        if copy.end() > offsets.end {
+            self.confirm_truncated(part, copy.end()).await?;
+            return outdated(copy, "the source has lost records");
+        }
         let mut at = copy.end().max(offsets.start);
-        let mut fetched = self.fetch(part, (at - 1).max(offsets.start)..offsets.end).await?;
-        if copy.end() > offsets.end || !fetched.continue_from(&copy) {
-            return outdated(copy, "the source has replaced or lost records");
+        let mut fetched = fetch(&mut self.source, part, (at - 1).max(offsets.start)..offsets.end).await?;
+        if !fetched.continue_from(&copy) {
+            return outdated(copy, "the source has replaced records");
         }
         if fetched.end().is_none() {
-            fetched = self.fetch(part, at..offsets.end).await?;
+            fetched = fetch(&mut self.source, part, at..offsets.end).await?;
         }
         while copy.end() < offsets.end {
             // Tombstones and markers stay for `delete.retention.ms`. A reader that takes longer may miss one.
@@ -235,7 +256,7 @@ impl<'a> Copier<'a> {
             writers.extend(producers.into_iter().take(NAMED_PRODUCERS.saturating_sub(writers.len())));
             self.bytes += fetched.bytes();
             let written = tokio::task::spawn_blocking(move || copy.append(fetched, next).map(|()| copy));
-            let (written, more) = tokio::join!(written, self.fetch(part, next..offsets.end));
+            let (written, more) = tokio::join!(written, fetch(&mut self.source, part, next..offsets.end));
             copy =
                 written.map_err(|_| Failure::Final("the thread that writes has ended with a panic".to_owned()))??;
             (fetched, at) = (more?, next);
@@ -247,17 +268,28 @@ impl<'a> Copier<'a> {
         Ok((copy, None))
     }
 
-    /// Returns nothing for an empty range. Compaction keeps a log's last batch, so an empty answer is never taken for a gap.
-    async fn fetch(&mut self, part: &PartitionName, offsets: Range<Offset>) -> Result<Fetched, Failure> {
-        while !offsets.is_empty() {
-            let stored =
-                self.source.stored_batches(part, offsets.start).await.map_err(topics::may_not_read(&part.topic))?;
-            let Some(bytes) = stored else { continue };
-            let fetched =
-                Fetched::split(bytes).map_err(|why| Failure::Final(format!("{}-{} {why}", part.topic, part.index)))?;
-            let advances = fetched.end().is_some_and(|end| end > offsets.start);
-            return if advances { Ok(fetched) } else { Err(Failure::Unread(part.clone(), offsets.start)) };
+    /// Fails unless the source says that it no longer has the copy's last records.
+    async fn confirm_truncated(&mut self, part: &PartitionName, copy_end: Offset) -> Result<(), Failure> {
+        match self.source.reaches(part, copy_end).await? {
+            true => Err(Failure::Unsure(format!("it serves less of {}-{} than it has", part.topic, part.index))),
+            false => Ok(()),
         }
-        Ok(Fetched::default())
     }
+}
+
+/// Returns nothing for an empty range. Compaction keeps a log's last batch, so an empty answer is never taken for a gap.
+pub(super) async fn fetch(
+    source: &mut Cluster,
+    part: &PartitionName,
+    offsets: Range<Offset>,
+) -> Result<Fetched, Failure> {
+    while !offsets.is_empty() {
+        let stored = source.stored_batches(part, offsets.start).await.map_err(topics::may_not_read(&part.topic))?;
+        let Some(bytes) = stored else { continue };
+        let fetched =
+            Fetched::split(bytes).map_err(|why| Failure::Final(format!("{}-{} {why}", part.topic, part.index)))?;
+        let advances = fetched.end().is_some_and(|end| end > offsets.start);
+        return if advances { Ok(fetched) } else { Err(Failure::Unread(part.clone(), offsets.start)) };
+    }
+    Ok(Fetched::default())
 }

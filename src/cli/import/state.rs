@@ -3,8 +3,12 @@
 use std::sync::Arc;
 
 use super::failure::Failure;
+use super::listing::require_coordinators;
+use super::queues;
 use super::selection::{Optional, Selection};
-use crate::client::{ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, TransactionDetails};
+use crate::client::{
+    ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
+};
 use crate::config::Config;
 use crate::engine::access::Acl;
 use crate::engine::catalog::{AlterOp, Alteration, Catalog};
@@ -15,7 +19,7 @@ use crate::engine::group::share::WindowRow;
 use crate::engine::group::{GroupOverrides, GroupRow, RowState};
 use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::{ConsumerOffset, Txn, TxnState};
-use crate::engine::{GroupId, SortedMap, SortedSet};
+use crate::engine::{GroupId, Offset, SortedMap, SortedSet};
 
 const INVALID_REQUEST: i16 = 42;
 const SECURITY_DISABLED: i16 = 54;
@@ -41,11 +45,14 @@ pub(super) struct Group {
     protocol_type: String,
     /// For a share group, its start offsets.
     pub(super) positions: SortedMap<PartitionName, ConsumerOffset>,
+    /// For a share group, how many records it has not finished, where the source tells that.
+    lags: SortedMap<PartitionName, i64>,
     configs: GroupOverrides,
 }
 
 impl State {
     pub(super) async fn read(source: &mut Cluster, selection: &Selection, config: &Config) -> Result<Self, Failure> {
+        require_coordinators(source).await?;
         let mut state = Self::default();
         let mut groups: SortedMap<_, _> = source.groups().await?.into_iter().map(|it| (it.name.clone(), it)).collect();
         // A group can have configs before it exists.
@@ -93,15 +100,17 @@ impl State {
         GroupOverview { name, state, protocol_type, .. }: GroupOverview,
         (selection, config): (&Selection, &Config),
     ) -> Result<(), Failure> {
-        let start = |(part, offset)| (part, ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() });
-        let positions = match protocol_type.as_str() {
-            SHARE => source
-                .start_offsets(&name)
-                .await
-                .map(|starts| starts.into_iter().map(|(part, it)| start((part, it.offset))).collect()),
-            _ => source.positions(&name).await,
-        };
-        let mut positions = positions.map_err(Failure::needing(format!("Describe on the group {name}")))?;
+        let denied = || Failure::needing(format!("Describe on the group {name}"));
+        let mut positions = SortedMap::new();
+        let mut lags = SortedMap::new();
+        if protocol_type == SHARE {
+            for (part, ShareStart { offset, lag }) in source.start_offsets(&name).await.map_err(denied())? {
+                lags.extend(lag.filter(|_| selection.has_topic(&part.topic)).map(|lag| (part.clone(), lag)));
+                positions.insert(part, ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() });
+            }
+        } else {
+            positions = source.positions(&name).await.map_err(denied())?;
+        }
         positions.retain(|part, _| selection.has_topic(&part.topic));
         let mut active_state = Some(state).filter(|state| !IDLE_STATES.contains(&state.as_str()));
         if active_state.is_some() && positions.is_empty() && !selection.has_all_topics() {
@@ -109,11 +118,6 @@ impl State {
             let reads_selected =
                 members.iter().flat_map(|it| &it.assigned).any(|part| selection.has_topic(&part.topic));
             active_state = active_state.filter(|_| reads_selected);
-        }
-        if protocol_type == SHARE && !positions.is_empty() {
-            self.left_out.push(format!(
-                "what the share group {name} has finished beyond its start offsets, which it gets again"
-            ));
         }
         let mut configs = GroupOverrides::default();
         let described = match source.group_settings(&name).await {
@@ -131,7 +135,7 @@ impl State {
                 }
             }
         }
-        self.groups.insert(name, Group { active_state, protocol_type, positions, configs });
+        self.groups.insert(name, Group { active_state, protocol_type, positions, lags, configs });
         Ok(())
     }
 
@@ -169,6 +173,26 @@ impl State {
             self.quotas.insert(entity, rates);
         }
         Ok(())
+    }
+
+    /// Moves each share group to the end of the partitions that it has finished. For the others, it returns a line for each
+    /// group that gets finished jobs again.
+    pub(super) fn resume_share_groups(&mut self, end_of: &dyn Fn(&PartitionName) -> Option<Offset>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (name, group) in self.groups.iter_mut().filter(|(_, group)| group.protocol_type == SHARE) {
+            let mut repeated = 0;
+            for (part, position) in group.positions.iter_mut() {
+                let Some(end) = end_of(part) else { continue };
+                let resumed =
+                    queues::resume(ShareStart { offset: position.offset, lag: group.lags.get(part).copied() }, end);
+                position.offset = resumed.start;
+                repeated += resumed.repeated;
+            }
+            if repeated > 0 {
+                warnings.push(format!("the share group {name} will run up to {repeated} finished jobs again"));
+            }
+        }
+        warnings
     }
 
     /// Returns the rows that replace all such rows in `stored`, which an interrupted last pass may have left.

@@ -18,7 +18,7 @@ use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::{Disk, ReplaceError, TEMPORARY_SUFFIX, read_file, replace_file};
 use crate::store::log::{DirOwner, delete_dir, dir_owner};
 use crate::store::meta::{CoordinatorStore, Meta, WalFile};
-use crate::store::names::{IMPORT_UNFINISHED, UNUSED};
+use crate::store::names::{IMPORT_UNFINISHED, META, UNUSED};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
 use crate::store::{StoreError, journal};
@@ -34,13 +34,18 @@ pub(super) struct Target {
     disk: Arc<dyn Disk>,
     meta: Meta,
     wal: WalFile,
-    source_id: String,
+    pub(super) source_id: String,
     /// When the last complete pass began, or else the import. No batch of the copy can be more out of date than that.
     pub(super) fresh_wall_ms: i64,
     pub(super) catalog: Catalog,
     parts: SortedMap<PartitionId, PartitionRow>,
     counters: IdCounters,
     _lock: DirLock,
+}
+
+/// Whether an import into the directory has made its last pass, or a broker has filled it.
+pub(super) fn is_finished(root: &Path) -> bool {
+    root.join(META).exists() && !root.join(IMPORT_UNFINISHED).exists()
 }
 
 /// Changes nothing.

@@ -1,40 +1,31 @@
 //! The source's topics, and the configs that make them behave the same here.
 
 use super::failure::Failure;
+use super::listing::{self, Asked};
 use super::selection::{Selection, matches};
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin, Topic};
-use crate::engine::catalog::{BrokerLevels, TopicSettings, check_name};
-
-pub(super) async fn selected(source: &mut Cluster, selection: &Selection) -> Result<Vec<Topic>, Failure> {
-    let mut topics = source.topics().await?;
-    topics.retain(|topic| selection.includes(topic));
-    // A name becomes that of a directory.
-    let unusable = topics.iter().find_map(|topic| Some((&topic.name, check_name(&topic.name).err()?)));
-    match unusable {
-        Some((name, why)) => Err(Failure::Final(format!("the topic {name:?} needs --exclude-topic: {why}"))),
-        None => Ok(topics),
-    }
-}
+use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
+use crate::engine::catalog::{BrokerLevels, TopicSettings};
 
 /// Fails if a pattern matches nothing or a right on a topic is missing.
 pub(super) async fn preflight(
     source: &mut Cluster,
+    cluster_id: &str,
     selection: &Selection,
     levels: &BrokerLevels,
 ) -> Result<(), Failure> {
-    let topics = selected(source, selection).await?;
-    let unmatched = selection.topics.iter().find(|pattern| !topics.iter().any(|topic| matches(pattern, &topic.name)));
+    let topics = listing::selected(source, cluster_id, selection, Asked::OneBroker).await?;
+    let unmatched = selection.topics.iter().find(|pattern| !topics.keys().any(|name| matches(pattern, name)));
     if unmatched.is_some() || topics.is_empty() {
         let matching = unmatched.map(|pattern| format!(" that matches {pattern:?}")).unwrap_or_default();
         return Err(Failure::Final(format!("the source has no topic{matching}, or the user lacks Describe on it")));
     }
-    for topic in &topics {
-        settings(source, &topic.name, levels).await?;
-        let first = PartitionName::new(&topic.name, 0);
+    for name in topics.keys() {
+        settings(source, name, levels).await?;
+        let first = PartitionName::new(name, 0);
         // With a record to return, the source does not wait for one.
         let start = source.offset(&first, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         if source.offset(&first, Isolation::ReadUncommitted, OffsetSpec::End).await? > start {
-            source.stored_batches(&first, start).await.map_err(may_not_read(&topic.name))?;
+            source.stored_batches(&first, start).await.map_err(may_not_read(name))?;
         }
     }
     Ok(())
@@ -52,6 +43,10 @@ pub(super) async fn settings(
 ) -> Result<(TopicSettings, Vec<String>), Failure> {
     let described =
         source.settings(topic).await.map_err(Failure::needing(format!("DescribeConfigs on the topic {topic}")))?;
+    // Our defaults would take their place, and retention could then delete what the source keeps.
+    if described.is_empty() {
+        return Err(Failure::Unsure(format!("it describes no config of the topic {topic}")));
+    }
     Ok(translate(&described, levels))
 }
 
