@@ -6,7 +6,7 @@ from confluent_kafka import Producer
 
 import load
 from broker import until
-from damage import damage, log
+from damage import FIRST_RECORD, damage, log
 from stage import Stage
 from volume import MIB
 
@@ -108,30 +108,47 @@ def start_slow(stage: Stage) -> None:
 
 
 def offline(stage: Stage) -> None:
-    """A byte of committed data is corrupted, once with a backup and once without."""
+    """A byte of committed data is corrupted: in a backup too, then with a sound backup, and then without any."""
     # A journal would still hold these records and repair them.
     service = stage.broker(["storage.journal_bytes=0"])
     load.make_topic(service.address, TOPIC, 1)
-    copy = stage.folder / "backup"
+    sound, flawed = stage.folder / "backup", stage.folder / "flawed-backup"
 
-    def decay() -> None:
+    def commit() -> None:
         writer = load.producer(service.address, "payments-writer-1")
         writer.begin_transaction()
         load.write(writer, TOPIC, 50)
         writer.commit_transaction(20)
-        service.kill()
-        shutil.copytree(service.data, copy, dirs_exist_ok=True)
-        damage(log(service.data, TOPIC))
-        # After a mere kill, the damage would be found only at the partition's first use.
-        (service.data / "this-boot").unlink()
-        service.spawn()
 
-    decay()
+    # No startup reads this batch again, so only a consumer finds the damage.
+    commit()
+    commit()
+    service.stop()
+    shutil.copytree(service.data, sound)
+    damage(log(service.data, TOPIC))
+    shutil.copytree(service.data, flawed)
+    service.start()
+    reader = load.consumer(service.address, "readers")
+    reader.subscribe([TOPIC])
+    reading = stage.work(lambda: reader.consume(1, 0.5), 0)
+    until("a read finds the damage", lambda: "\noncelog_partitions_offline 1" in service.metrics(), 60)
+    reading.stop()
+    reader.close()
     stage.begins()
     stage.fires()
-    stage.follow(cases=["You have a backup", "In every case"], finds={"BACKUP": str(copy)})
+    with_backup = ["You have a backup", "In every case"]
+    failure = stage.follow_in_vain(cases=with_backup, finds={"BACKUP": str(flawed)})
+    if f"not ready; {TOPIC}-0/" not in failure:
+        raise AssertionError(f"the last check does not name the partition: {failure}")
+    stage.follow(cases=with_backup, finds={"BACKUP": str(sound)})
     stage.clears()
-    decay()
+
+    commit()
+    service.kill()
+    damage(log(service.data, TOPIC), log(sound, TOPIC).stat().st_size + FIRST_RECORD)
+    # After a mere kill, the damage would be found only at the partition's first use.
+    (service.data / "this-boot").unlink()
+    service.spawn()
     stage.becomes("fires again", lambda state: state == "firing")
     stage.follow(cases=["You have no backup", "In every case"])
     stage.becomes("clears again", lambda state: state != "firing")

@@ -69,7 +69,6 @@ impl SpaceMonitor {
             self.renew(now, router);
         }
         router.partitions.retry_after_full_disk(router);
-        router.partitions.retry_failed_reads();
         router.partitions.backups().expire(now, self.last_level, router);
         self.next_mono_ms
     }

@@ -13,18 +13,19 @@ use crate::engine::partition::Aborted;
 use crate::engine::{Offset, Refusal};
 use crate::runtime::broker::{Broker, Readable};
 use crate::store::StoreError;
+use crate::store::damage_notes::{ReadAt, ReadKind};
 use crate::store::log::{LogRead, ReadMode, ReadOutcome};
 
 impl Broker {
     /// Returns the first `limit` batches that overlap `range`, without their records.
     pub fn batch_heads(&self, log: &Readable, range: &Range<Offset>, limit: usize) -> Result<Vec<BatchHead>, Refusal> {
-        self.check_retained(log, range.start, log.reader()?.heads(range, limit))
+        self.check_retained(log, read_of(range), log.reader()?.heads(range, limit))
     }
 
     /// Returns the aborted transactions that overlap `range`.
     pub fn aborted_in(&self, log: &Readable, range: &Range<Offset>) -> Result<Vec<Aborted>, Refusal> {
         let found = log.reader()?.aborted_entries(range.start, range.end, ReadMode::Block);
-        self.check_retained(log, range.start, found)?.ok_or(Refusal::KafkaStorageError)
+        self.check_retained(log, read_of(range), found)?.ok_or(Refusal::KafkaStorageError)
     }
 
     /// Reads the batch that has this header. The caller accounts for its memory.
@@ -32,7 +33,7 @@ impl Broker {
         let (from, limit, size) = (header.base_offset, header.next_offset(), header.size().unwrap_or(0));
         let request =
             LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
-        match self.check_retained(log, header.last_offset(), log.reader()?.read(&request))? {
+        match self.check_retained(log, ReadAt::batch(header.last_offset()), log.reader()?.read(&request))? {
             ReadOutcome::Bytes { bytes, .. } => Ok(bytes),
             ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
             ReadOutcome::TooLarge(_) | ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
@@ -40,12 +41,20 @@ impl Broker {
     }
 
     /// Rejects a read below the log start. Files there can be deleted at any time, so the result may be incomplete.
-    fn check_retained<T>(&self, log: &Readable, from: Offset, read: Result<T, StoreError>) -> Result<T, Refusal> {
-        let read = self.check_read(log, from, read)?;
+    fn check_retained<T>(&self, log: &Readable, at: ReadAt, read: Result<T, StoreError>) -> Result<T, Refusal> {
+        let read = self.check_read(log, at, read);
+        if read.is_err() && self.router().partitions.damages().awaits_store() {
+            self.router().store_damages();
+        }
+        let read = read?;
         // The caller combines several reads, so they must all see the same batches.
         if log.was_compacted() {
             return Err(Refusal::KafkaStorageError);
         }
-        if log.starts_after(from) { Err(Refusal::OffsetOutOfRange) } else { Ok(read) }
+        if log.starts_after(at.from) { Err(Refusal::OffsetOutOfRange) } else { Ok(read) }
     }
+}
+
+fn read_of(range: &Range<Offset>) -> ReadAt {
+    ReadAt { from: range.start, kind: ReadKind::Records { until: range.end } }
 }

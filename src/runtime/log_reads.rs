@@ -15,6 +15,7 @@ use crate::runtime::broker::Broker;
 use crate::runtime::partition::published::Availability;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
+use crate::store::damage_notes::{ReadAt, ReadKind};
 use crate::store::log::repair::repair_advice;
 use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
@@ -242,11 +243,11 @@ impl Broker {
     /// Reads whole batches of one segment. Like the other reads here, it fails with `OffsetOutOfRange` if the first
     /// offset was deleted meanwhile, and with `KafkaStorageError` if the files cannot be read.
     pub async fn read(&self, readable: &Readable, range: ReadRange) -> Result<Portion, Refusal> {
-        let mut outcome =
-            self.check_read(readable, range.from, readable.reader()?.read(&range.request(ReadMode::NoWait)))?;
+        let at = ReadAt::batch(range.from);
+        let cached = readable.reader()?.read(&range.request(ReadMode::NoWait));
+        let mut outcome = self.checked(readable, at, cached).await?;
         if outcome == ReadOutcome::WouldBlock {
-            outcome =
-                self.blocking(readable, range.from, move |reader| reader.read(&range.request(ReadMode::Block))).await?;
+            outcome = self.blocking(readable, at, move |reader| reader.read(&range.request(ReadMode::Block))).await?;
         }
         portion(readable, range, outcome)
     }
@@ -259,9 +260,11 @@ impl Broker {
         from: Offset,
         upper: Offset,
     ) -> Result<Vec<(i64, Offset)>, Refusal> {
-        let mut found = self.check_read(readable, from, readable.reader()?.aborted(from, upper, ReadMode::NoWait))?;
+        let at = ReadAt { from, kind: ReadKind::Records { until: upper } };
+        let cached = readable.reader()?.aborted(from, upper, ReadMode::NoWait);
+        let mut found = self.checked(readable, at, cached).await?;
         if found.is_none() {
-            found = self.blocking(readable, from, move |reader| reader.aborted(from, upper, ReadMode::Block)).await?;
+            found = self.blocking(readable, at, move |reader| reader.aborted(from, upper, ReadMode::Block)).await?;
         }
         // Check this last, because an index that was deleted during the read would hide aborted transactions.
         if readable.starts_after(from) {
@@ -277,8 +280,8 @@ impl Broker {
         wanted: i64,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
-        let from = within.start;
-        self.seek(readable, from, move |reader, reach| reader.offset_for_timestamp(wanted, within.clone(), reach)).await
+        let at = ReadAt { from: within.start, kind: ReadKind::Time { wanted_ms: wanted } };
+        self.seek(readable, at, move |reader, reach| reader.offset_for_timestamp(wanted, within.clone(), reach)).await
     }
 
     /// Finds the earliest record with the largest timestamp, if it is within the range (T-522).
@@ -287,41 +290,41 @@ impl Broker {
         readable: &Readable,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
-        let from = within.start;
-        self.seek(readable, from, move |reader, reach| reader.max_timestamp(within.clone(), reach)).await
+        let at = ReadAt { from: within.start, kind: ReadKind::LatestTime };
+        self.seek(readable, at, move |reader, reach| reader.max_timestamp(within.clone(), reach)).await
     }
 
     /// Searches for a record. If a batch is slow to decompress, the search is repeated in the codec pool.
     async fn seek(
         &self,
         readable: &Readable,
-        from: Offset,
+        at: ReadAt,
         seek: impl Fn(&LogReader, CodecBudget) -> Result<TimestampSearch, StoreError> + Send + Sync + 'static,
     ) -> Result<TimestampMatch, Refusal> {
         let seek = Arc::new(seek);
         let at_once = Arc::clone(&seek);
-        let mut sought = self.blocking(readable, from, move |reader| at_once(reader, CodecBudget::INLINE)).await?;
+        let mut sought = self.blocking(readable, at, move |reader| at_once(reader, CodecBudget::INLINE)).await?;
         if sought == TimestampSearch::BeyondReach {
             let reader = readable.reader()?;
             let long = self.codec_pool().work(move |reach| match seek(&reader, reach) {
                 Ok(TimestampSearch::BeyondReach) => None,
                 done => Some(done),
             });
-            sought = self.check_read(readable, from, long.await.unwrap_or(Ok(TimestampSearch::BeyondReach)))?;
+            sought = self.checked(readable, at, long.await.unwrap_or(Ok(TimestampSearch::BeyondReach))).await?;
         }
         if sought == TimestampSearch::BeyondReach { Err(Refusal::KafkaStorageError) } else { Ok(sought.found()) }
     }
 
     /// Returns the leader epoch of the record at `offset`, if there is one.
     pub async fn epoch_at(&self, readable: &Readable, offset: Offset) -> Result<Option<i32>, Refusal> {
-        self.blocking(readable, offset, move |reader| reader.epoch_at(offset)).await
+        self.blocking(readable, ReadAt::batch(offset), move |reader| reader.epoch_at(offset)).await
     }
 
     /// Runs a read on a blocking thread. If the caller is canceled, the read keeps its permit until it finishes.
     async fn blocking<T: Send + 'static>(
         &self,
         readable: &Readable,
-        from: Offset,
+        at: ReadAt,
         work: impl FnOnce(&LogReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Refusal> {
         let reader = readable.reader()?;
@@ -332,7 +335,7 @@ impl Broker {
             done
         });
         match done.await {
-            Ok(done) => self.check_read(readable, from, done),
+            Ok(done) => self.checked(readable, at, done).await,
             Err(error) => {
                 tracing::error!(%error, "a read task failed");
                 Err(Refusal::KafkaStorageError)
@@ -340,23 +343,47 @@ impl Broker {
         }
     }
 
+    /// Like [`check_read`](Self::check_read), and stores new damage before the client hears of it.
+    async fn checked<T>(&self, readable: &Readable, at: ReadAt, done: Result<T, StoreError>) -> Result<T, Refusal> {
+        let refusal = match self.check_read(readable, at, done) {
+            Ok(done) => return Ok(done),
+            Err(refusal) => refusal,
+        };
+        if self.router().partitions.damages().awaits_store() {
+            Box::pin(self.store_damages()).await;
+        }
+        Err(refusal)
+    }
+
+    async fn store_damages(&self) {
+        let router = Arc::clone(self.router());
+        let permit = Arc::clone(&self.reads.blocking).acquire_owned().await;
+        let stored = super::futures::blocking(move || {
+            router.store_damages();
+            drop(permit);
+        });
+        if let Err(error) = stored.await {
+            tracing::error!(%error, "the task that stores damage failed");
+        }
+    }
+
     /// Validates a finished read, and reports a storage error.
     pub(super) fn check_read<T>(
         &self,
         readable: &Readable,
-        from: Offset,
+        at: ReadAt,
         done: Result<T, StoreError>,
     ) -> Result<T, Refusal> {
-        readable.validate_read(from, done).map_err(|failure| match failure {
+        readable.validate_read(at.from, done).map_err(|failure| match failure {
             ReadFailure::Refused(refusal) => refusal,
-            ReadFailure::Failed(error) => self.unreadable(readable.part, from, error),
+            ReadFailure::Failed(error) => self.unreadable(readable.part, at, error),
         })
     }
 
-    /// Reports a read error. Damage is logged only once per partition, because clients keep retrying. In cluster
+    /// Reports a read error. Damage is logged only once per place, because clients keep retrying. In cluster
     /// mode, a read whose download has not ended yet gives `RequestTimedOut`. A follower leaves it to the leader, which
     /// may have the records or reach the bucket.
-    pub(super) fn unreadable(&self, part: PartitionId, from: Offset, error: StoreError) -> Refusal {
+    pub(super) fn unreadable(&self, part: PartitionId, at: ReadAt, error: StoreError) -> Refusal {
         match error {
             // These errors are temporary and do not indicate damage.
             StoreError::Full(why) | StoreError::Busy(why) => {
@@ -380,7 +407,7 @@ impl Broker {
                 }
             }
             StoreError::Damaged(why) => {
-                if self.router().partitions.record_unreadable_at(part, from, &why) {
+                if self.router().partitions.damages().record(part, at, &why) {
                     let advice = repair_advice(self.leadership().is_some());
                     tracing::error!(part = part.0, why, "part of a partition cannot be read; {advice}");
                 }

@@ -17,6 +17,7 @@ pub mod compaction;
 mod consumer_groups;
 pub mod coordinator;
 pub mod courier;
+pub mod damage;
 pub mod declared;
 pub mod denials;
 pub mod disk_space;

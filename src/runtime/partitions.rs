@@ -3,8 +3,6 @@
 //! An owner has no thread of its own, so idle partitions cost only a little memory. A partition with messages is queued
 //! once: for the next round if the turn is light, and otherwise for a pool thread, which passes it all that have arrived.
 
-mod damage;
-
 use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,6 +18,7 @@ use crate::engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, Tr
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::cluster::Uploads;
+use crate::runtime::damage::Damages;
 use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::messages::{PartitionConfig, PartitionMessage};
 use crate::runtime::partition::lifecycle::Lifecycle;
@@ -33,6 +32,7 @@ use crate::runtime::router::Router;
 use crate::runtime::warnings::WarningLog;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
+use crate::store::damage_notes::{ReadAt, ReadKind};
 use crate::store::disk::Way;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::space::Space;
@@ -163,8 +163,7 @@ impl Mailbox {
 }
 
 /// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
-/// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown. `damage` has
-/// those that record damage.
+/// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown.
 pub struct Partitions {
     slots: RwLock<SortedMap<PartitionId, Arc<Slot>>>,
     settings: PartitionSettings,
@@ -176,10 +175,8 @@ pub struct Partitions {
     uploads: Uploads<(Arc<Slot>, Box<PendingFlush>)>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
-    /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
-    damages: Mutex<SortedMap<PartitionId, String>>,
-    /// For each partition whose only damage is a read that the device refused, the offset of that read.
-    failed_reads: Mutex<SortedMap<PartitionId, Offset>>,
+    /// A quarantine is copied here, so that a readiness check need not wait for a turn.
+    damages: Damages,
     waiting_for_space: Mutex<SortedSet<PartitionId>>,
     /// Deleted partitions whose directory may still exist, by [`Slot::dir`].
     deleted: Mutex<SortedMap<OsString, Vec<Arc<Slot>>>>,
@@ -196,8 +193,7 @@ impl Partitions {
             file_work: WorkQueue::default(),
             uploads: Uploads::default(),
             flushing: AtomicUsize::new(0),
-            damages: Mutex::default(),
-            failed_reads: Mutex::default(),
+            damages: Damages::default(),
             waiting_for_space: Mutex::default(),
             deleted: Mutex::default(),
         }
@@ -245,8 +241,15 @@ impl Partitions {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle =
             Lifecycle::damaged(part, why, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
-        self.record_damage(&lifecycle, false);
+        self.record_quarantine(&lifecycle, &shared);
         self.put_slot(part, shared, lifecycle);
+    }
+
+    fn record_quarantine(&self, lifecycle: &Lifecycle, shared: &SharedPartition) {
+        if let Some(why) = lifecycle.why_damaged() {
+            let read = ReadAt { from: shared.published().high_watermark.max(0), kind: ReadKind::Opening };
+            self.damages.record(lifecycle.part(), read, why);
+        }
     }
 
     fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, lifecycle: Lifecycle) {
@@ -270,7 +273,7 @@ impl Partitions {
         for part in parts {
             let slot = self.slots.write().remove(part);
             if let Some(slot) = slot {
-                self.damages.lock().remove(part);
+                self.damages.forget(*part);
                 self.deleted.lock().entry(slot.dir.clone()).or_default().push(Arc::clone(&slot));
                 self.schedule(&slot, PartitionMessage::Drop);
             }
@@ -284,7 +287,7 @@ impl Partitions {
         for slot in deleted.iter().flatten() {
             let mut lifecycle = slot.lifecycle.lock();
             lifecycle.drop_files();
-            self.damages.lock().remove(&lifecycle.part());
+            self.damages.forget(lifecycle.part());
             self.forget_deleted(slot);
         }
     }
@@ -319,6 +322,10 @@ impl Partitions {
         let slots = self.slots.read();
         let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.lifecycle.lock().files(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
+    }
+
+    pub fn damages(&self) -> &Damages {
+        &self.damages
     }
 
     pub fn commits(&self) -> &GroupCommit {
@@ -533,7 +540,9 @@ impl Partitions {
         }
         let was_damaged = lifecycle.why_damaged().is_some();
         let mut turn = lifecycle.turn(messages, now)?;
-        self.record_damage(&lifecycle, was_damaged);
+        if !was_damaged {
+            self.record_quarantine(&lifecycle, &slot.shared);
+        }
         if lifecycle.waits_for_space() {
             self.waiting_for_space.lock().insert(lifecycle.part());
         }

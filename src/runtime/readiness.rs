@@ -21,7 +21,7 @@ impl Readiness {
 impl Broker {
     pub fn readiness(&self) -> Readiness {
         let router = self.router();
-        let mut reasons = router.partitions.damages();
+        let mut reasons = router.partitions.damages().reasons();
         reasons.extend((!reasons.is_empty()).then(|| repair_advice(self.leadership().is_some()).to_owned()));
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
@@ -30,6 +30,7 @@ impl Broker {
         reasons.extend(self.leadership().and_then(Leadership::outage));
         // Low disk space is only a warning, because the broker still serves everything except new records.
         let ready = reasons.is_empty();
+        reasons.extend(router.partitions.damages().warning());
         reasons.extend(router.partitions.space().alarms());
         reasons.extend(self.leadership().into_iter().flat_map(Leadership::alarms));
         if self.simulates_full_disk() {

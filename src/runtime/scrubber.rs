@@ -14,6 +14,7 @@ use crate::runtime::partitions::Slot;
 use crate::runtime::router::Router;
 use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
 use crate::store::StoreError;
+use crate::store::damage_notes::{DamageNote, ReadAt, ReadKind};
 use crate::store::disk::Disk;
 use crate::store::log::Scrub;
 use crate::store::log::repair::repair_advice;
@@ -41,14 +42,6 @@ pub struct Scrubber {
     sleeper: Sleeper,
     checkpoint: ScrubCheckpoint,
     stored_mono_ms: i64,
-}
-
-/// How much of a partition to verify.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Reach {
-    /// The segment in which an earlier run of the broker found damage.
-    OneSegment,
-    ToTheEnd,
 }
 
 impl Scrubber {
@@ -79,9 +72,7 @@ impl Scrubber {
     fn run_passes(&mut self) -> Result<std::convert::Infallible, Stopped> {
         let interval_ms = self.settings.scrub_interval_ms;
         let first_mono_ms = self.stored_mono_ms.saturating_add(START_DELAY_MS.min(interval_ms));
-        for (part, offset) in self.checkpoint.damaged.clone() {
-            self.scrub_partition(part, offset, Reach::OneSegment)?;
-        }
+        self.hand_over_findings();
         self.sleeper.sleep_until(first_mono_ms)?;
         loop {
             if self.checkpoint.next.is_none() {
@@ -95,34 +86,45 @@ impl Scrubber {
         }
     }
 
+    /// Earlier releases kept what they found in the scrub's own file.
+    fn hand_over_findings(&mut self) {
+        let findings = std::mem::take(&mut self.checkpoint.damaged);
+        if findings.is_empty() {
+            return;
+        }
+        for (part, from) in findings {
+            let why = format!("an earlier scrub has found damage in the partition with id {}", part.0);
+            let read = ReadAt { from, kind: ReadKind::Scrub };
+            self.router.partitions.damages().record_earlier(part, DamageNote { read, why });
+        }
+        self.router.store_damages();
+        self.store();
+    }
+
     fn finish_pass(&mut self) -> Result<(), Stopped> {
         let (first, offset) = self.checkpoint.next.unwrap_or((PartitionId(0), 0));
         let parts: Vec<_> = self.router.partitions.all().into_iter().map(|(part, _)| part).collect();
         for part in parts.into_iter().filter(|part| *part >= first) {
-            self.scrub_partition(part, if part == first { offset } else { 0 }, Reach::ToTheEnd)?;
+            self.scrub_partition(part, if part == first { offset } else { 0 })?;
         }
         (self.checkpoint.next, self.checkpoint.finished_wall_ms) = (None, Some(self.clock.now().wall_ms));
         self.store();
         self.router.metrics().set_scrub_finished(self.checkpoint.finished_wall_ms);
-        tracing::info!(damaged_partitions = self.router.partitions.damaged(), "the scrub has read all partitions");
+        tracing::info!(
+            damaged_partitions = self.router.partitions.damages().count(),
+            "the scrub has read all partitions"
+        );
         Ok(())
     }
 
-    fn scrub_partition(&mut self, part: PartitionId, mut from: Offset, reach: Reach) -> Result<(), Stopped> {
-        let (began_at, mut why) = (from, "it cannot be opened".to_owned());
+    fn scrub_partition(&mut self, part: PartitionId, mut from: Offset) -> Result<(), Stopped> {
+        let mut why = "it cannot be opened".to_owned();
         for _ in 0..ATTEMPTS {
-            match self.attempt(part, &mut from, reach)? {
-                Attempt::Sound => {
-                    if self.checkpoint.damaged.get(&part).is_some_and(|offset| *offset >= began_at) {
-                        self.checkpoint.damaged.remove(&part);
-                        self.store();
-                    }
-                    return Ok(());
-                }
-                Attempt::Damaged(what) => {
-                    self.checkpoint.damaged.insert(part, from);
-                    self.store();
-                    if let Some(why) = what.filter(|why| self.router.partitions.record_unreadable(part, why)) {
+            match self.attempt(part, &mut from)? {
+                Attempt::Done => return Ok(()),
+                Attempt::Damaged(DamageNote { read, why }) => {
+                    if self.router.partitions.damages().record(part, read, &why) {
+                        self.router.store_damages();
                         let advice = repair_advice(self.disk.is_replicated());
                         tracing::error!(part = part.0, why, "the scrub has found damage; {advice}");
                     }
@@ -137,43 +139,38 @@ impl Scrubber {
     }
 
     /// Verifies the partition from `from` on, and moves that past the sound segments.
-    fn attempt(&mut self, part: PartitionId, from: &mut Offset, reach: Reach) -> Result<Attempt, Stopped> {
-        let Some(slot) = self.router.partitions.slot(part) else { return Ok(Attempt::Sound) };
+    fn attempt(&mut self, part: PartitionId, from: &mut Offset) -> Result<Attempt, Stopped> {
+        let Some(slot) = self.router.partitions.slot(part) else { return Ok(Attempt::Done) };
         let reader = slot.shared.reader();
         let view = slot.shared.published();
         let reader = match (view.availability, reader) {
             (Availability::Open, Some(reader)) => reader,
             (Availability::Open, None) => return Ok(Attempt::Later(None)),
-            (Availability::Unloaded, _) => return self.attempt_unopened(part, &slot, from, reach),
-            (Availability::Damaged, _) => return Ok(Attempt::Damaged(None)),
-            (Availability::Gone, _) => return Ok(Attempt::Sound),
+            (Availability::Unloaded, _) => return self.attempt_unopened(part, &slot, from),
+            (Availability::Damaged | Availability::Gone, _) => return Ok(Attempt::Done),
         };
-        let verified = self.verify(part, Scrub::new(reader.clone(), *from, view.high_watermark), from, reach)?;
+        let mut scrub = Scrub::new(reader.clone(), *from, view.high_watermark);
+        let verified = self.verify(part, &mut scrub, from)?;
+        let read = ReadAt { from: scrub.reached().max(view.log_start), kind: ReadKind::Scrub };
         // A reload or the topic's deletion is published before it changes a file.
         let is_current = slot.shared.published().availability == Availability::Open
             && slot.shared.reader().is_some_and(|now| now.is_same(&reader));
         Ok(match verified {
-            Ok(()) => Attempt::Sound,
-            Err(StoreError::Damaged(why)) if is_current => Attempt::Damaged(Some(why)),
+            Ok(()) => Attempt::Done,
+            Err(StoreError::Damaged(why)) if is_current => Attempt::Damaged(DamageNote { read, why }),
             Err(error) => Attempt::Later(Some(error)),
         })
     }
 
-    fn attempt_unopened(
-        &mut self,
-        part: PartitionId,
-        slot: &Slot,
-        from: &mut Offset,
-        reach: Reach,
-    ) -> Result<Attempt, Stopped> {
+    fn attempt_unopened(&mut self, part: PartitionId, slot: &Slot, from: &mut Offset) -> Result<Attempt, Stopped> {
         let partitions = &self.router.partitions;
         let Some(source) = partitions.unopened(slot) else { return Ok(Attempt::Later(None)) };
         let verified = match source.scrub(partitions.starts(), *from) {
-            Ok(Some(scrub)) => self.verify(part, scrub, from, reach)?,
+            Ok(Some(mut scrub)) => self.verify(part, &mut scrub, from)?,
             Ok(None) => Ok(()),
             Err(error) => Err(error),
         };
-        let Err(error) = verified else { return Ok(Attempt::Sound) };
+        let Err(error) = verified else { return Ok(Attempt::Done) };
         self.router.deliver(Outgoing::Partition(part, PartitionMessage::Load));
         Ok(Attempt::Later(Some(error)))
     }
@@ -181,12 +178,11 @@ impl Scrubber {
     fn verify(
         &mut self,
         part: PartitionId,
-        mut scrub: Scrub,
+        scrub: &mut Scrub,
         from: &mut Offset,
-        reach: Reach,
     ) -> Result<Result<(), StoreError>, Stopped> {
         loop {
-            let (before, step) = (*from, scrub.step(STEP_BYTES));
+            let step = scrub.step(STEP_BYTES);
             *from = scrub.resumes_at();
             let bytes = match step {
                 Ok(Some(bytes)) => bytes,
@@ -194,16 +190,11 @@ impl Scrubber {
                 Err(error) => return Ok(Err(error)),
             };
             self.router.metrics().scrubbed(bytes);
-            if reach == Reach::ToTheEnd {
-                self.checkpoint.next = Some((part, *from));
-                if self.clock.now().mono_ms.saturating_sub(self.stored_mono_ms) >= CHECKPOINT_INTERVAL_MS {
-                    self.store();
-                }
+            self.checkpoint.next = Some((part, *from));
+            if self.clock.now().mono_ms.saturating_sub(self.stored_mono_ms) >= CHECKPOINT_INTERVAL_MS {
+                self.store();
             }
             self.sleeper.pause(Some(pause_after(bytes, self.settings.scrub_bytes_per_second)))?;
-            if reach == Reach::OneSegment && *from > before {
-                return Ok(Ok(()));
-            }
         }
     }
 
@@ -216,9 +207,9 @@ impl Scrubber {
 }
 
 enum Attempt {
-    Sound,
-    /// Holds the finding, unless the partition is offline already.
-    Damaged(Option<String>),
+    /// The partition is sound, deleted or offline already.
+    Done,
+    Damaged(DamageNote),
     /// The partition is being opened, has changed, or cannot be read for now.
     Later(Option<StoreError>),
 }

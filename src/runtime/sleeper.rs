@@ -12,7 +12,8 @@ pub struct Sleeper {
 }
 
 /// The broker is shutting down.
-pub(super) struct Stopped;
+#[derive(Debug)]
+pub(crate) struct Stopped;
 
 impl Sleeper {
     pub fn new(clock: Clock, messages: Receiver<SweepMessage>) -> Self {

@@ -104,7 +104,7 @@ impl Leader {
         // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
         let (watched, mut verified) = (Arc::downgrade(router), 0);
         self.repeat("damage", move |leadership| {
-            let damaged = watched.upgrade().map_or(0, |router| router.partitions.damaged());
+            let damaged = watched.upgrade().map_or(0, |router| router.partitions.damages().count());
             match (damaged > verified).then(|| leadership.writer.mirror().verify_cache()) {
                 None | Some(Ok(())) => verified = damaged,
                 Some(Err(StoreError::Busy(_))) => {}

@@ -9,8 +9,8 @@
 //! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
 //! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, all
 //!    clients are fenced if the data was restored, and the logs that may hold unfinished transactions are opened.
-//!    Pending markers are written, orphans are aborted and grants
-//!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
+//!    Pending markers are written, orphans are aborted and grants are restored. The changed rows are flushed last.
+//!    Every other partition is opened at its first use. Damage that an earlier run has found is reported again.
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
 //! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
 //! 9. **Listen and accept.** No request is read earlier, so no client sees a partly recovered state.
@@ -443,6 +443,7 @@ fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
     };
     span.in_scope(|| recovery.run(&partitions)).inspect_err(failed)?;
     drop(span);
+    partitions.damages().recall(&disk, &|part| partitions.slot(part).is_some());
     part_settings.this_boot.record_reconciled().inspect_err(failed)?;
     Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })
 }

@@ -13,6 +13,7 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::Coordinator;
+use crate::runtime::damage::watcher::DamageWatcher;
 use crate::runtime::disk_space::SpaceMonitor;
 use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::partitions::Pool;
@@ -82,7 +83,7 @@ impl Threads {
         Ok(Self { router, rounds, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
     }
 
-    /// Starts the cleaner and the scrubber.
+    /// Starts the cleaner, the scrubber and the watcher of damage.
     pub(super) fn spawn_sleepers(
         &mut self,
         config: &Config,
@@ -102,6 +103,9 @@ impl Threads {
         let (sender, waits) = sleeper();
         let scrubber = Scrubber::new(config.storage.clone(), disk, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
+        let (sender, waits) = sleeper();
+        let watcher = DamageWatcher::new(Arc::clone(&self.router), waits, sender.clone());
+        self.sleepers.push((sender, thread("damage-watcher", move || watcher.run())?));
         Ok(())
     }
 

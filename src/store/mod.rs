@@ -6,6 +6,7 @@
 
 mod cache;
 pub mod cluster;
+pub mod damage_notes;
 pub mod dir_lock;
 pub mod disk;
 pub mod error;

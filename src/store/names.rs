@@ -23,6 +23,10 @@ pub const PROBE: &str = "room.tmp";
 pub const CHUNKS: &str = "chunks";
 /// Holds the position of the scrub.
 pub const SCRUB_FILE: &str = "scrub-checkpoint";
+/// The folder of [`DAMAGE_FILE`]. It is in no backup.
+pub const DAMAGE_DIR: &str = "damage";
+/// Lists the reads that have found damage.
+pub const DAMAGE_FILE: &str = "partitions";
 /// Names the partitions that `oncelog repair` is changing.
 pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 /// Exists during `oncelog restore`, and remains if that is interrupted.
@@ -110,6 +114,11 @@ pub fn root_file(name: &str) -> Option<InBackup> {
 /// Looks up a file of a partition's directory. Returns `None` if oncelog writes no such file.
 pub fn partition_file(name: &str) -> Option<InBackup> {
     find(IN_PARTITION, name)
+}
+
+/// Whether oncelog writes such a file in [`DAMAGE_DIR`].
+pub fn is_damage_file(name: &str) -> bool {
+    name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name) == DAMAGE_FILE
 }
 
 /// Any file may be written under a temporary name first.

@@ -24,7 +24,7 @@ pub struct ScrubCheckpoint {
     pub finished_wall_ms: Option<i64>,
     /// Where an unfinished pass goes on. It takes the partitions in the order of their ids.
     pub next: Option<(PartitionId, Offset)>,
-    /// An offset in the first damaged segment of each partition. Startup verifies these again.
+    /// An offset in the first damaged segment of each partition. Only earlier releases wrote these.
     pub damaged: SortedMap<PartitionId, Offset>,
 }
 

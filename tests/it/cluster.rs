@@ -45,6 +45,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "large_fetches::limits",
             "names::",
             "scrub::",
+            "damage::",
             "recovery::a_lost_meta_db",
             "recovery::a_torn_tail",
             "recovery::index_files",

@@ -18,6 +18,7 @@ mod compression;
 mod configs;
 mod console;
 mod consumer_groups;
+mod damage;
 mod declared;
 mod demo;
 mod demo_verify;

@@ -99,11 +99,12 @@ fn damage_is_named_and_stays_reported_after_a_restart() {
         assert_eq!((status, offline, metric(&broker, named)), (503, Some(1.0), Some(1.0)), "{base}");
         assert!(why.contains("t-1/") && why.contains(".log"), "{why}");
         restart(&mut broker, &clock);
-        eventually("the damage is found again", || metric(&broker, named));
+        assert_eq!(metric(&broker, named), Some(1.0), "{base}");
 
         broker.stop();
         std::fs::copy(&sound, segment(&broker, base)).unwrap();
         broker.start_again(|parts| parts.clock = clock.clone());
+        eventually("the damage to be gone", || metric(&broker, named).is_none().then_some(()));
         pass_after(&broker, &clock, 8 * DAY_MS);
         assert_eq!((readiness(&broker).0, metric(&broker, named)), (200, None), "{base}");
     }

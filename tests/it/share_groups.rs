@@ -114,7 +114,7 @@ fn with_manual_clock() -> (TestBroker, Clock) {
 #[test]
 fn records_that_cannot_be_read_are_neither_delivered_nor_skipped() {
     for is_lost in [true, false] {
-        let broker = TestBroker::start();
+        let mut broker = TestBroker::start();
         let mut client = broker.connect();
         assert_eq!(client.create_topic_with("t", 1, &[("internal.segment.bytes", "100")]), 0);
         let mut client = prepare(client, &[]);
@@ -134,6 +134,36 @@ fn records_that_cannot_be_read_are_neither_delivered_nor_skipped() {
         assert_eq!((refused.error_code, refused.acquired_records.len()), (56, 0));
         std::fs::copy(&away, &path).unwrap();
         assert_eq!(worker.fetch(1), [(1..=1, 1)]);
+        broker.stop();
+        flip_last_byte(&path);
+        broker.start_again(|_| {});
+        assert_eq!(crate::damage::reported(&broker), [0]);
+    }
+}
+
+#[test]
+fn an_import_starts_a_drained_group_at_the_end_and_counts_what_another_repeats() {
+    for (finished, start, warning) in [
+        (0..=9, 10, None),
+        (0..=3, 4, None),
+        (3..=9, 0, Some("the share group g will run up to 7 finished jobs again")),
+        (5..=5, 0, Some("the share group g will run up to 1 finished jobs again")),
+    ] {
+        let source = crate::process::serve(&[]);
+        let mut client = prepare(source.connect(), &[]);
+        assert_eq!(client.produce("t", 0, None, &Batch::plain(10)).code, 0);
+        let mut worker = Worker::join(client, "a");
+        assert_eq!(worker.fetch(10), [(0..=9, 1)]);
+        assert_eq!(worker.ack(&[(finished.clone(), ACCEPT)]), 0);
+        assert_eq!(worker.client.call(1, &heartbeat("a").with_member_epoch(-1)).error_code, 0);
+        let dir = tempfile::TempDir::new().unwrap();
+        let said = crate::import::import(&source, &dir, &[]);
+        assert_eq!(said.code, Some(0), "{said:?}");
+        assert_eq!(said.stdout.lines().find(|line| line.contains("share group")).map(str::trim), warning);
+        let copy = crate::import::start(dir);
+        let mut client = copy.connect();
+        assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+        assert_eq!(*Worker::join(client, "b").fetch(20)[0].0.start(), start, "{finished:?}");
     }
 }
 

@@ -12,7 +12,8 @@ use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
 use crate::store::names::{
-    LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT, UNUSED, partition_file, root_file,
+    DAMAGE_DIR, LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT, UNUSED, is_damage_file,
+    partition_file, root_file,
 };
 use crate::store::os_disk::OsDisk;
 
@@ -89,12 +90,14 @@ fn is_broker_data(path: &Path, name: &str) -> io::Result<bool> {
     if !kind.is_dir() {
         return Ok(root_file(name).is_some());
     }
-    if !is_partition(name) && !is_deleted_dir(name) && name != RESTORED {
-        return Ok(false);
-    }
+    let is_ours: fn(&str) -> bool = match name {
+        DAMAGE_DIR => is_damage_file,
+        _ if is_partition(name) || is_deleted_dir(name) || name == RESTORED => |file| partition_file(file).is_some(),
+        _ => return Ok(false),
+    };
     for entry in std::fs::read_dir(path)? {
         let entry = entry?;
-        if !entry.file_type()?.is_file() || entry.file_name().to_str().and_then(partition_file).is_none() {
+        if !entry.file_type()?.is_file() || !entry.file_name().to_str().is_some_and(is_ours) {
             return Ok(false);
         }
     }

@@ -4,6 +4,7 @@
 //! (`report.rs`) before anything changes (`apply.rs`). `store::log::repair` has the rules for one log.
 
 mod apply;
+mod notes;
 mod plan;
 mod report;
 
@@ -88,6 +89,7 @@ pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), Verif
         let disk: Arc<dyn Disk> = Arc::new(OsDisk::existing(root).map_err(|error| in_use(root, &error))?);
         let store = LazyMeta { disk: Arc::clone(&disk), root, clock: &clock, opened: None };
         let applied = if plan.changes_anything() { apply::apply(&disk, &plan, store) } else { Ok(()) };
+        let applied = applied.and_then(|()| notes::update(&*disk, &plan));
         // Replay writes to sound partitions too, and an earlier run may have been killed before this step.
         give_to_owner(root).map_err(VerifyError::Failed)?;
         applied.map_err(|error| VerifyError::Failed(format!("{error}; remove the cause and run the repair again")))?;

@@ -63,7 +63,7 @@ impl Ops {
         if let Err(error) = metrics.set_stable_lag(totals.lags.into_iter().collect()) {
             tracing::warn!(%error, "cannot export the lag of last stable offsets");
         }
-        let damaged = broker.router().partitions.damaged_parts();
+        let damaged = broker.router().partitions.damages().parts();
         metrics.set_partitions_offline(i64::try_from(damaged.len()).unwrap_or(i64::MAX));
         let name = |part: PartitionId| catalog.part(part).map(|(topic, index)| (topic.name.clone(), index));
         if let Err(error) = metrics.set_damaged_partitions(&damaged.into_iter().filter_map(name).collect::<Vec<_>>()) {

@@ -227,7 +227,7 @@ impl Console {
             let view = slot.shared.published();
             let cached = stats.sizes.parts.get(part).copied().unwrap_or(0);
             size_bytes += slot.shared.reader().map_or(cached, |reader| reader.bytes());
-            damaged += usize::from(view.availability == Availability::Damaged);
+            damaged += usize::from(self.broker.router().partitions.damages().has(*part));
             if holds_back(&view) {
                 let held = held.get_or_insert_default();
                 held.partitions += 1;

@@ -19,6 +19,7 @@ use crate::runtime::partition::published::Availability;
 use crate::runtime::router::Router;
 use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
 use crate::store::StoreError;
+use crate::store::log::repair::repair_advice;
 use crate::store::log::{PassLimits, estimate_need};
 use crate::store::space::SpaceLevel;
 
@@ -105,7 +106,12 @@ impl Cleaner {
                     self.failed.remove(&candidate.part);
                     self.router.compaction.update(candidate.part, &|status| Status { phase: Phase::Waiting, ..status });
                 }
-                Err(error) => self.record_failure(candidate.part, &candidate.name, &error),
+                Err(error) => {
+                    if matches!(error, StoreError::Damaged(_)) {
+                        self.look_for_damage(candidate.part)?;
+                    }
+                    self.record_failure(candidate.part, &candidate.name, &error);
+                }
             }
             self.router.metrics().set_uncleanable_partitions(self.failed.len());
         }
@@ -251,6 +257,19 @@ impl Cleaner {
         let settings = topic.and_then(|topic| Compaction::of(&topic.settings.in_effect(&self.levels)));
         let Some(slot) = self.router.partitions.slot(candidate.part) else { return false };
         settings == Some(candidate.settings) && !slot.shared.reader().is_some_and(|reader| job.is_stale(&reader))
+    }
+
+    /// The error of a pass proves no damage of the log, because the pass also reads files of its own.
+    fn look_for_damage(&self, part: PartitionId) -> Result<(), Stopped> {
+        let partitions = &self.router.partitions;
+        let Some(slot) = partitions.slot(part) else { return Ok(()) };
+        let mut between_steps = || self.sleeper.pause(Some(Duration::ZERO));
+        if let Some(why) = partitions.damages().examine(part, &slot.shared, &mut between_steps)? {
+            self.router.store_damages();
+            let advice = repair_advice(self.config.cluster.is_enabled);
+            tracing::error!(part = part.0, why, "compaction has found damage; {advice}");
+        }
+        Ok(())
     }
 
     fn record_failure(&mut self, part: PartitionId, dir: &str, error: &StoreError) {

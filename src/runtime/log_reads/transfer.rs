@@ -14,6 +14,7 @@ use super::{Portion, ReadRange, Reserved, portion};
 use crate::engine::{Offset, Refusal};
 use crate::runtime::broker::Broker;
 use crate::runtime::readable::Readable;
+use crate::store::damage_notes::ReadAt;
 use crate::store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
 
 /// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
@@ -86,11 +87,12 @@ impl Broker {
             return self.read(readable, range).await.map(Selected::Read);
         };
         let from = range.from;
-        let mut selection =
-            self.check_read(readable, from, readable.reader()?.select(&range.request(ReadMode::NoWait)))?;
+        let at = ReadAt::batch(from);
+        let cached = readable.reader()?.select(&range.request(ReadMode::NoWait));
+        let mut selection = self.checked(readable, at, cached).await?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
             selection =
-                self.blocking(readable, from, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
+                self.blocking(readable, at, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
         }
         let extent = match selection {
             Selection::Read(outcome) => return portion(readable, range, outcome).map(Selected::Read),

@@ -18,7 +18,7 @@ use super::restore::{RestoreRequest, choose, refused};
 use super::{Progress, Setup};
 use crate::store::disk::{Disk, File};
 use crate::store::meta::Replica;
-use crate::store::names::META;
+use crate::store::names::{DAMAGE_DIR, META};
 use crate::store::{StoreError, parallel};
 
 /// How many pieces are downloaded side by side. Each is in memory meanwhile.
@@ -51,7 +51,7 @@ pub fn export(
 
     let state = mirror.state.lock();
     let mut files = Vec::new();
-    for (dir, names) in state.directory.dirs().iter().filter(|(_, names)| !names.is_empty()) {
+    for (dir, names) in state.directory.dirs().iter().filter(|(dir, names)| *dir != DAMAGE_DIR && !names.is_empty()) {
         to.create_dir(Path::new(dir)).map_err(unwritten)?;
         files.extend(names.iter().map(|(name, node)| (format!("{dir}/{name}"), Arc::clone(node))));
     }

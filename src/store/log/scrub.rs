@@ -19,6 +19,8 @@ pub struct Scrub {
     /// An offset in the first segment that is not finished.
     from: Offset,
     limit: Offset,
+    /// The offset of the batch that is being verified.
+    reached: Offset,
     current: Option<(Chain, Window)>,
     /// The log's layout when the current segment was opened.
     layout: u64,
@@ -27,7 +29,7 @@ pub struct Scrub {
 impl Scrub {
     /// `limit` must be a batch boundary that the log has reached.
     pub fn new(reader: LogReader, from: Offset, limit: Offset) -> Self {
-        Self { reader, from, limit, current: None, layout: 0 }
+        Self { reader, from, limit, reached: from, current: None, layout: 0 }
     }
 
     /// Prepares the scrub of a log that is not open, up to its recovery point. Nothing keeps the files from changing, so
@@ -57,6 +59,11 @@ impl Scrub {
         self.from
     }
 
+    /// After an error, the offset of the batch that could not be read.
+    pub fn reached(&self) -> Offset {
+        self.reached
+    }
+
     /// Verifies at least one batch, and no more once `step_bytes` are reached. Returns their size, or `None` when the
     /// scrub is done.
     pub fn step(&mut self, step_bytes: u64) -> Result<Option<u64>, StoreError> {
@@ -82,10 +89,12 @@ impl Scrub {
     }
 
     fn verify(&mut self, step_bytes: u64) -> Result<u64, StoreError> {
+        self.reached = self.from;
         let (mut chain, mut window) = self.current.take().map_or_else(|| self.open(), Ok)?;
         let end = chain.end.map_or(self.limit, |end| end.min(self.limit));
         let mut bytes = 0_u64;
         while chain.reached < end {
+            self.reached = chain.reached;
             if bytes >= step_bytes {
                 self.current = Some((chain, window));
                 return Ok(bytes);

@@ -114,7 +114,11 @@ fn without_t(response: &mut MetadataResponse) {
 
 /// Returns each doubtful answer, with the words that the import must end with.
 fn doubtful_answers() -> Vec<(Change, &'static str)> {
-    let starting = |response: &mut MetadataResponse| *response = MetadataResponse::default();
+    let starting = |response: &mut MetadataResponse| {
+        if !response.topics.is_empty() {
+            *response = MetadataResponse::default();
+        }
+    };
     let lagging = |response: &mut MetadataResponse| {
         if response.topics.len() > 1 {
             without_t(response);
@@ -197,9 +201,8 @@ fn a_restart_of_the_source_is_waited_out_and_a_real_deletion_is_followed() {
     let mut answers = 0;
     let restarting = move |response: &mut MetadataResponse| {
         answers += usize::from(!response.topics.is_empty());
-        if answers == 3 || answers == 4 {
+        if answers == 3 {
             *response = MetadataResponse::default();
-            answers += 1;
         }
     };
     // The first checks ask twice for all topics.

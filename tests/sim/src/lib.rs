@@ -25,6 +25,7 @@ pub mod store;
 pub mod checks;
 pub mod cluster;
 pub mod compaction;
+pub mod damage;
 pub mod edge;
 pub mod history;
 pub mod plain;

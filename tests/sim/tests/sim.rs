@@ -14,6 +14,7 @@ use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use oncelog_sim::compaction;
+use oncelog_sim::damage;
 use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES, OF_GROUPS};
 use oncelog_sim::points;
 use oncelog_sim::run::Mode;
@@ -181,5 +182,22 @@ fn the_sweep_finds_each_failure_that_is_taken_for_an_answer() {
         say(&format!("{name}: {} point {}: {:.160}", found.script, found.point, found.what));
         let alone = sweep::run(Selection { script, every: usize::MAX, skip: found.point, violations_max: 1 }, 1, None);
         assert_eq!((alone.tried, alone.violations.len()), (1, 0), "the point fails without {name} too");
+    }
+}
+
+#[test]
+fn damage_stays_reported_until_it_is_gone() {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let first = number("SIM_DAMAGE_FROM").unwrap_or((fresh_skip(usize::MAX) as u64) << 20);
+    let seeds = first..first + number("SIM_DAMAGE_SEEDS").unwrap_or(20);
+    for mode in [Mode::Node, Mode::Cluster] {
+        let mut totals = damage::Totals::default();
+        for seed in seeds.clone() {
+            let violation = violation_of(None, || damage::run(mode, seed, &mut totals));
+            assert_eq!(violation, None, "{mode:?}: SIM_DAMAGE_FROM={seed} SIM_DAMAGE_SEEDS=1");
+        }
+        say(&format!("damage, {mode:?}, seeds {seeds:?}: {totals:?}"));
+        let is_exercised = totals.recalls > 0 && totals.cures > 0 && totals.interrupted_stores > 0;
+        assert!(seeds.clone().count() < 20 || is_exercised, "{totals:?}");
     }
 }

@@ -244,9 +244,9 @@ fn damage_is_listed_without_locking_the_partitions() {
     let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
     assert_eq!(source.dir, PathBuf::from("t-0"));
     partitions.add_damaged(parts[0], "why".to_owned(), source);
-    assert_eq!((partitions.damaged(), partitions.damages()), (1, vec!["why; nothing of it is served".to_owned()]));
+    assert_eq!(partitions.damages().reasons(), ["why; nothing of it is served"]);
     partitions.remove(&parts);
-    assert_eq!((partitions.damaged(), partitions.damages()), (0, Vec::new()));
+    assert_eq!(partitions.damages().count(), 0);
 }
 
 #[test]

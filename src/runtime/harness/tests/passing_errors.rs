@@ -1,20 +1,18 @@
 //! A failed call is never taken for an answer, and nothing stays stuck once the calls succeed again.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::clock::Clock;
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::runtime::damage::Damages;
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::{HarnessOptions, source};
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
 use crate::runtime::messages::Reply;
-use crate::runtime::partition::PartitionOwner;
-use crate::runtime::partition::published::{Availability, SharedPartition};
-use crate::runtime::partitions::Partitions;
+use crate::runtime::partition::published::Availability;
 use crate::store::StoreError;
+use crate::store::damage_notes::ReadAt;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::log::dirs_with_records;
@@ -243,21 +241,15 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
     {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("x", p).unwrap();
-        let row = *harness.owner.as_ref().unwrap().state.part(p).unwrap();
-        let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
-        let (settings, shared) = (harness.part_settings.clone(), Arc::new(SharedPartition::unloaded(0)));
-        let owner = PartitionOwner::load(p, source, settings.clone(), Arc::clone(&shared), harness.now).unwrap();
-        owner.publish();
-        let partitions = Partitions::new(settings, Clock::manual(0));
-        partitions.add_loaded(p, shared, owner, Vec::new(), Vec::new());
-        let logged = errors.map(|why| partitions.record_unreadable_at(p, 0, why));
-        assert_eq!(logged, [true, errors[1] == flipped], "{errors:?}");
+        let damages = Damages::default();
+        let logged = errors.map(|why| damages.record(p, ReadAt::batch(0), why));
+        assert_eq!(logged, [true, errors[0] != errors[1]], "{errors:?}");
         harness.disk.faults().add(Rule::always(Operation::Read, ".log", DiskFault::Io));
-        partitions.retry_failed_reads();
-        assert_eq!(partitions.damaged(), 1, "{errors:?}");
+        damages.recheck(p, &harness.parts[&p].shared, 0, &mut || Ok(())).unwrap();
+        assert_eq!(damages.count(), 1, "{errors:?}");
         harness.disk.faults().clear();
-        partitions.retry_failed_reads();
-        assert_eq!(partitions.damages(), Vec::from_iter(stays.then_some(flipped)), "{errors:?}");
+        damages.recheck(p, &harness.parts[&p].shared, 0, &mut || Ok(())).unwrap();
+        assert_eq!(damages.reasons(), Vec::from_iter(stays.then_some(flipped)), "{errors:?}");
     }
 }
 

@@ -1,0 +1,31 @@
+//! Tells the next broker which partitions are still damaged, so that it is ready after a repair only if that has worked.
+
+use super::plan::{DamagedLog, Plan};
+use crate::store::StoreError;
+use crate::store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
+use crate::store::disk::{Disk, ReplaceError};
+use crate::store::log::repair::MendKind;
+use crate::store::names::DAMAGE_DIR;
+
+/// Replaces all notes, because the plan has read every log.
+pub(super) fn update(disk: &dyn Disk, plan: &Plan<'_>) -> Result<(), StoreError> {
+    let left = plan.logs.iter().filter(|log| !log.plan.is_complete(plan.losses));
+    let notes: DamageNotes = left.map(|log| (log.id, vec![note(log)])).collect();
+    damage_notes::write(disk, &notes).map_err(|error| match error {
+        ReplaceError::Write(error) => StoreError::from_write(DAMAGE_DIR, &error),
+        ReplaceError::Sync(error) => StoreError::from_sync(DAMAGE_DIR, &error),
+    })
+}
+
+/// The broker reads on from the first lost offset, because the places before it may have been put right.
+fn note(log: &DamagedLog<'_>) -> DamageNote {
+    let lost = log.plan.mends.iter().find(|mend| matches!(mend.kind, MendKind::Lost(_) | MendKind::Truncated));
+    let place = match lost.map(|mend| &mend.place) {
+        Some((path, byte)) => format!("{} at byte {byte}", path.display()),
+        None => log.dir.display().to_string(),
+    };
+    DamageNote {
+        read: ReadAt { from: lost.map_or(0, |mend| mend.offsets.start), kind: ReadKind::Rest },
+        why: format!("{place}: `oncelog repair` has left damage here"),
+    }
+}
