@@ -206,7 +206,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "cli/import",
-        may_use: &["cli/import", "cli", "client", "store", "engine", "clock", "config"],
+        may_use: &["cli/import", "cli/verify", "cli", "client", "store", "engine", "clock", "config"],
         may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
     },
     Layer {
