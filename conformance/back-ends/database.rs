@@ -30,7 +30,7 @@ pub(crate) fn all() {
 }
 
 pub(crate) fn identity(url: &str, ca_file: Option<&Path>) -> Result<Option<Identity>, Unavailable> {
-    let database = Database::new(url, ca_file).map_err(Unavailable)?;
+    let database = Database::new(url, ca_file).map_err(Unavailable::lasting)?;
     assert_no_secret(&format!("{database:?} {}", database.describe()));
     database.journal().identity()
 }

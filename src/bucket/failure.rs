@@ -7,6 +7,7 @@ use reqwest::Response;
 use rustls::CertificateError;
 
 use crate::auth::causes;
+use crate::store::cluster::backend::Outage;
 
 use super::transport::PATIENCE;
 
@@ -83,16 +84,18 @@ impl Failure {
         causes(error).find_map(|cause| cause.downcast_ref::<Self>()).cloned().unwrap_or(Self::NotS3)
     }
 
-    /// The kind tells the library whether to try again. All of our requests may be repeated.
+    pub(super) fn outage(&self) -> Outage {
+        match self {
+            Self::UnknownHost | Self::Unreachable(_) | Self::Closed | Self::Silent => Outage::Unreachable,
+            Self::Refused(refusal) if refusal.may_pass() => Outage::Busy,
+            Self::Tls(_) | Self::NotS3 | Self::Refused(_) => Outage::Lasting,
+        }
+    }
+
+    /// The kind tells the library whether to try again. All of our requests may be repeated, but a silent one has used up
+    /// the time of its call.
     pub(super) fn into_library_error(self) -> HttpError {
-        let may_pass = match &self {
-            Self::UnknownHost | Self::Unreachable(_) | Self::Closed => true,
-            Self::Silent | Self::Tls(_) | Self::NotS3 => false,
-            Self::Refused(Refusal { status, code, .. }) => {
-                matches!(status, 408 | 429 | 500..)
-                    || ["InternalError", "RequestTimeout", "SlowDown"].contains(&&**code)
-            }
-        };
+        let may_pass = self.outage() != Outage::Lasting && self != Self::Silent;
         HttpError::new(if may_pass { HttpErrorKind::Request } else { HttpErrorKind::Unknown }, self)
     }
 
@@ -133,6 +136,12 @@ impl fmt::Display for Failure {
 }
 
 impl Refusal {
+    /// Status 501 means that the server lacks the operation.
+    fn may_pass(&self) -> bool {
+        matches!(self.status, 408 | 429 | 500 | 502..)
+            || ["InternalError", "RequestTimeout", "SlowDown"].contains(&self.code.as_str())
+    }
+
     fn predicate(&self, action: &str) -> Option<String> {
         let keys = "from cluster.bucket_credentials";
         Some(match (self.code.as_str(), self.status) {

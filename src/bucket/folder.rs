@@ -12,7 +12,7 @@ use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 
 use super::check_name;
-use crate::store::cluster::backend::{Listed, Objects, Unavailable};
+use crate::store::cluster::backend::{Listed, Objects, Outage, Unavailable};
 
 /// The folder itself is never created: if it is missing, its volume probably is too.
 pub(super) struct Folder(PathBuf);
@@ -23,6 +23,13 @@ fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// The other errors are those of a shared volume whose server is away.
+fn outage_of(error: &io::Error) -> Outage {
+    use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    let is_lasting = [PermissionDenied, ReadOnlyFilesystem, StorageFull, QuotaExceeded].contains(&error.kind());
+    if is_lasting { Outage::Lasting } else { Outage::Unreachable }
 }
 
 /// Yields the entries of a directory with their names, except unfinished objects and the file system's own.
@@ -67,10 +74,13 @@ impl Folder {
         let (done, folder) = (work(), self.0.display());
         let failed = |error: io::Error| {
             let cause = error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase();
-            Unavailable(format!("the folder {folder} in cluster.bucket cannot be {action}: {cause}"))
+            Unavailable {
+                why: format!("the folder {folder} in cluster.bucket cannot be {action}: {cause}"),
+                outage: outage_of(&error),
+            }
         };
         if !if_present(fs::metadata(&self.0)).map_err(failed)?.is_some_and(|found| found.is_dir()) {
-            return Err(Unavailable(format!(
+            return Err(Unavailable::new(format!(
                 "the folder {folder} does not exist: create it, or correct cluster.bucket"
             )));
         }

@@ -43,7 +43,7 @@ pub fn open(settings: &BucketSettings<'_>) -> Result<Arc<dyn Objects>, String> {
 /// Refuses a name that could lead out of the prefix, or that a folder uses for an unfinished object.
 fn check_name(name: &str) -> Result<(), Unavailable> {
     if name.split('/').any(|part| part.is_empty() || part.starts_with('.')) {
-        return Err(Unavailable(format!("{name:?} is not a valid name in the bucket")));
+        return Err(Unavailable::lasting(format!("{name:?} is not a valid name in the bucket")));
     }
     Ok(())
 }

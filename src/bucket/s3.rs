@@ -42,14 +42,19 @@ impl S3 {
     fn call<T>(&self, action: &str, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Unavailable> {
         self.fetch_keys()?;
         let done = self.handle.block_on(work);
-        done.map_err(|failure| Unavailable(format!("{} {}", self.title, failure.predicate(action))))
+        done.map_err(|failure| Unavailable {
+            why: format!("{} {}", self.title, failure.predicate(action)),
+            outage: failure.outage(),
+        })
     }
 
     /// The library keeps the keys until they expire. Asking for them first keeps their errors apart from the bucket's.
     fn fetch_keys(&self) -> Result<(), Unavailable> {
         let Err(error) = self.handle.block_on(self.store.credentials().get_credential()) else { return Ok(()) };
         let source = if self.credentials == Credentials::WebIdentity { "token service" } else { "metadata service" };
-        let cause = match Failure::of_library(&error) {
+        let failure = Failure::of_library(&error);
+        let outage = failure.outage();
+        let cause = match failure {
             // The library tells its own errors apart only by their text.
             Failure::NotS3 if error.to_string().contains("token file") => "the token file cannot be read".to_owned(),
             Failure::NotS3 => format!("the {source} gave an answer without keys"),
@@ -60,13 +65,16 @@ impl S3 {
             | Failure::Tls(_)
             | Failure::Refused(_)) => format!("the {source} {failure}"),
         };
-        Err(Unavailable(format!("cluster.bucket_credentials gives no keys for the bucket, because {cause}")))
+        Err(Unavailable {
+            why: format!("cluster.bucket_credentials gives no keys for the bucket, because {cause}"),
+            outage,
+        })
     }
 
     fn path(&self, name: &str) -> Result<Path, Unavailable> {
         check_name(name)?;
         let path = Path::parse(format!("{}/{name}", self.prefix));
-        path.map_err(|_| Unavailable(format!("{name:?} is not a valid name in the bucket")))
+        path.map_err(|_| Unavailable::lasting(format!("{name:?} is not a valid name in the bucket")))
     }
 
     async fn read(&self, path: &Path, range: Option<Range<u64>>) -> Result<Option<Bytes>, Failure> {

@@ -17,7 +17,7 @@ use super::address::{Address, Host, TlsMode};
 use super::failure::Failure;
 use super::session::{Connection, PATIENCE, Server, Session, Socket, Watched};
 use super::sql::{OLDEST_SERVER, SET_UP};
-use crate::store::cluster::backend::Unavailable;
+use crate::store::cluster::backend::{Outage, Unavailable};
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
@@ -66,7 +66,10 @@ impl Connector {
     fn give_up(&mut self, failure: &Failure) -> Unavailable {
         let host = self.connection.take().map(|connection| connection.session.server.host).unwrap_or_default();
         self.host = (self.host + 1) % self.address.hosts.len();
-        Unavailable(format!("the database at {host} {}", failure.predicate(self.address.name())))
+        Unavailable {
+            why: format!("the database at {host} {}", failure.predicate(self.address.name())),
+            outage: failure.outage(),
+        }
     }
 }
 
@@ -82,12 +85,14 @@ impl Drop for Connector {
 
 fn new_runtime() -> Result<Runtime, Unavailable> {
     let runtime = Builder::new_current_thread().enable_all().max_blocking_threads(4).thread_name("database").build();
-    runtime.map_err(|error| Unavailable(format!("a connection to the database cannot be set up: {error}")))
+    runtime.map_err(|error| Unavailable::lasting(format!("a connection to the database cannot be set up: {error}")))
 }
 
 /// Tries each host once, beginning with `first`, which it sets to the one that it has chosen.
 async fn find(address: &Address, first: &mut usize, wanted: Wanted) -> Result<Connection, Unavailable> {
     let (mut causes, mut second_best) = (Vec::new(), None);
+    // One host that may come back is enough.
+    let mut outage = Outage::Lasting;
     for (index, host) in address.hosts.iter().enumerate().cycle().skip(*first).take(address.hosts.len()) {
         let failure = match open(address, host).await {
             Err(failure) => failure,
@@ -103,9 +108,10 @@ async fn find(address: &Address, first: &mut usize, wanted: Wanted) -> Result<Co
                 Err(failure) => failure,
             },
         };
+        outage = outage.min(failure.outage());
         causes.push(format!("at {host} {}", failure.predicate(address.name())));
     }
-    second_best.ok_or_else(|| Unavailable(format!("the database {}", causes.join("; the one "))))
+    second_best.ok_or_else(|| Unavailable { why: format!("the database {}", causes.join("; the one ")), outage })
 }
 
 async fn set_up(session: &mut Session) -> Result<(), Failure> {

@@ -8,6 +8,7 @@ use tokio_postgres::error::{DbError, SqlState};
 
 use super::session::PATIENCE;
 use super::sql::{OLDEST_SERVER, SCHEMA_VERSION};
+use crate::store::cluster::backend::Outage;
 
 #[derive(Debug)]
 pub(super) enum Failure {
@@ -46,6 +47,22 @@ impl From<io::Error> for Failure {
 }
 
 impl Failure {
+    pub(super) fn outage(&self) -> Outage {
+        match self {
+            Self::Library(error) => outage_of_library(error),
+            Self::Socket(error) => outage_of_socket(error),
+            // During a fail-over, no server is a writable primary.
+            Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly => Outage::Unreachable,
+            Self::Unconfirmed => Outage::Busy,
+            Self::NotPostgres
+            | Self::NoTls
+            | Self::NoCas(_)
+            | Self::TooOld(_)
+            | Self::UnknownSchema(_)
+            | Self::NoCluster => Outage::Lasting,
+        }
+    }
+
     /// Continues a sentence that begins with "the database at HOST".
     pub(super) fn predicate(&self, database: &str) -> String {
         match self {
@@ -70,6 +87,40 @@ impl Failure {
             Self::Unconfirmed => "warned during a commit, which its standby may therefore lack".to_owned(),
         }
     }
+}
+
+fn outage_of_library(error: &tokio_postgres::Error) -> Outage {
+    if let Some(code) = error.code() {
+        return outage_of_server(code);
+    }
+    match error.source().and_then(|cause| cause.downcast_ref::<io::Error>()) {
+        Some(error) => outage_of_socket(error),
+        None if error.is_closed() => Outage::Unreachable,
+        None => Outage::Lasting,
+    }
+}
+
+fn outage_of_server(code: &SqlState) -> Outage {
+    match *code {
+        SqlState::CANNOT_CONNECT_NOW
+        | SqlState::ADMIN_SHUTDOWN
+        | SqlState::CRASH_SHUTDOWN
+        | SqlState::IDLE_SESSION_TIMEOUT
+        | SqlState::TOO_MANY_CONNECTIONS
+        | SqlState::LOCK_NOT_AVAILABLE
+        | SqlState::QUERY_CANCELED
+        | SqlState::T_R_DEADLOCK_DETECTED => Outage::Busy,
+        SqlState::READ_ONLY_SQL_TRANSACTION => Outage::Unreachable,
+        // A pooler reports with this class that it has lost its server.
+        _ if code.code().starts_with("08") => Outage::Unreachable,
+        _ => Outage::Lasting,
+    }
+}
+
+/// A refused certificate is invalid data too.
+fn outage_of_socket(error: &io::Error) -> Outage {
+    let is_lasting = [io::ErrorKind::InvalidData, io::ErrorKind::InvalidInput].contains(&error.kind());
+    if is_lasting { Outage::Lasting } else { Outage::Unreachable }
 }
 
 fn of_library(error: &tokio_postgres::Error, database: &str) -> String {

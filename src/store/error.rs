@@ -74,7 +74,7 @@ fn unavailable(what: &str, error: &io::Error) -> Option<StoreError> {
 }
 
 impl From<Unavailable> for StoreError {
-    fn from(Unavailable(why): Unavailable) -> Self {
+    fn from(Unavailable { why, .. }: Unavailable) -> Self {
         Self::Busy(why)
     }
 }

@@ -20,7 +20,7 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
         return;
     }
     report.heading(format!("the bucket {}", settings.bucket.as_deref().unwrap_or_default()));
-    let folders = open_bucket(settings).and_then(|objects| check_bucket(&*objects, report).map_err(|why| why.0));
+    let folders = open_bucket(settings).and_then(|objects| check_bucket(&*objects, report).map_err(|error| error.why));
     let (Ok(identity), Ok(folders)) = (identity, folders.map_err(|why| report.fail("it cannot be used", why))) else {
         return;
     };
@@ -42,14 +42,14 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
 
 fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<Identity>, String> {
     let database = open_database(settings)?;
-    let facts = database.inspect().map_err(|why| why.0)?;
+    let facts = database.inspect().map_err(|error| error.why)?;
     let security = if facts.uses_tls { "with" } else { "without" };
     report.ok(format!("PostgreSQL {} answers at {}, {security} TLS", facts.version, facts.host));
     if !facts.has_fsync {
         report.fail("fsync is off", "the database can lose commits in a power cut: set fsync = on".to_owned());
     }
     check_standby(&facts, settings.database_replication, report);
-    let identity = database.journal().identity().map_err(|why| why.0)?;
+    let identity = database.journal().identity().map_err(|error| error.why)?;
     match &identity {
         Some(Identity { halted: Some(reason), .. }) => report.fail("its cluster is halted", halted_advice(reason)),
         Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
@@ -89,7 +89,7 @@ fn check_bucket(objects: &dyn Objects, report: &mut Report<'_>) -> Result<Vec<St
     let read = objects.get(&name, Some(8..14));
     objects.delete(std::slice::from_ref(&name))?;
     if read?.as_deref() != PROBE.get(8..14) {
-        return Err(Unavailable(
+        return Err(Unavailable::new(
             "the bucket does not return at once what was uploaded, which oncelog needs".to_owned(),
         ));
     }

@@ -4,6 +4,7 @@
 mod checks;
 pub mod lead;
 mod moving;
+mod patience;
 mod status;
 
 use std::io::{self, Write};
@@ -126,7 +127,7 @@ fn with_cache<T>(
         Progress::Stage(text) => display.stage(text),
         Progress::Bytes { doing, done, total } => display.share(doing, (done, total), &super::size::decimal(total)),
     };
-    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&setup, &show));
+    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&patience::waiting(setup), &show));
     drop(display);
     remove_cache(&dir);
     outcome

@@ -108,7 +108,7 @@ fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Opt
 }
 
 fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unavailable> {
-    let identity = journal.identity()?.ok_or_else(|| Unavailable("the database holds no cluster".to_owned()))?;
+    let identity = journal.identity()?.ok_or_else(|| Unavailable::new("the database holds no cluster".to_owned()))?;
     let (roster, bounds) = (journal.announce(None, false)?, journal.bounds()?);
     let database = Database {
         members: Description::all(&roster).into_iter().map(Member::of).collect(),

@@ -90,7 +90,7 @@ impl Checkpointer {
         let trimmed = self.untrimmed.map_or(Ok(true), |at| writer.trim(at));
         let is_trimmed = trimmed == Ok(true);
         self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
-        let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |Unavailable(why)| why);
+        let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);
         self.leadership.set_problem(Upkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
         self.untrimmed.take_if(|_| is_trimmed);
         if let Some(finished) = self.uncollected.take() {

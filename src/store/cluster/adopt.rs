@@ -29,9 +29,6 @@ use crate::store::{StoreError, parallel};
 
 /// How many objects are read and uploaded side by side. Each is in memory meanwhile.
 const UPLOADS: usize = 4;
-/// A long adoption should outlast a short outage of the bucket.
-const UPLOAD_TRIES: u32 = 10;
-const UPLOAD_PAUSE_MS: u64 = 1_000;
 const IN_USE: &str = "the database or the bucket's prefix holds a cluster that is no draft of this data: choose an empty \
                       database and an empty prefix, and start no broker on them before the adoption";
 
@@ -212,19 +209,9 @@ impl Uploader<'_> {
         if !new.is_empty() {
             let packed = pack(name, &bytes, new.iter().map(|part| part.range.clone()));
             let packed = packed.map_err(|error| StoreError::from_read("an object", &error))?;
-            self.put(&name, &bytes.into())?;
+            self.bucket.put_data(&name, bytes.into())?;
             pieces.extend(new.iter().map(|part| part.file).zip(packed));
         }
         Ok(pieces)
-    }
-
-    fn put(&self, name: &ObjectName, bytes: &Bytes) -> Result<(), StoreError> {
-        for _ in 1..UPLOAD_TRIES {
-            match self.bucket.put_data(name, bytes.clone()) {
-                Ok(()) => return Ok(()),
-                Err(_) => self.setup.timing.pause(UPLOAD_PAUSE_MS),
-            }
-        }
-        Ok(self.bucket.put_data(name, bytes.clone())?)
     }
 }

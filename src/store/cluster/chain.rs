@@ -120,7 +120,7 @@ impl Chain {
         match self.repairable_loss(seen, bounds.last, mono_ms).filter(|_| !is_in(Bug::HaltedDuringRepair)) {
             Some(loss) => {
                 self.loss = loss;
-                Err(Unavailable(format!("{reason}, but another broker may still have it")))
+                Err(Unavailable::new(format!("{reason}, but another broker may still have it")))
             }
             None => self.journal.halt(&reason).map(|()| Resync::Ended(halted_advice(&reason))),
         }
@@ -148,7 +148,7 @@ impl Chain {
             let may_append =
                 row.at.lap == after.lap || is_in(Bug::LapRaisedWithoutTrim) || self.journal.trim(*after)?;
             if !(may_append && self.journal.append(*after, row)?) {
-                return Err(Unavailable("the journal has changed while a group was appended again".to_owned()));
+                return Err(Unavailable::new("the journal has changed while a group was appended again".to_owned()));
             }
             resent += u64::from(row.at.number <= self.confirmed.number);
         }

@@ -73,7 +73,7 @@ impl Downloads {
             state.waiters -= 1;
         }
         let pending =
-            || Unavailable(state.outage.clone().unwrap_or_else(|| "its bytes are being downloaded".to_owned()));
+            || Unavailable::new(state.outage.clone().unwrap_or_else(|| "its bytes are being downloaded".to_owned()));
         outcome
             .get()
             .map_or_else(|| Err(io::Error::other(pending())), |outcome| outcome.as_ref().cloned().map_err(as_io))
@@ -83,7 +83,7 @@ impl Downloads {
 /// A lost object must not look like a file that does not exist, which many callers accept.
 pub(super) fn as_io(error: &StoreError) -> io::Error {
     match error {
-        StoreError::Busy(why) => io::Error::other(Unavailable(why.clone())),
+        StoreError::Busy(why) => io::Error::other(Unavailable::new(why.clone())),
         StoreError::Full(why) | StoreError::Damaged(why) | StoreError::Broken(why) => io::Error::other(why.clone()),
     }
 }

@@ -65,7 +65,7 @@ pub fn first_entries(row: &Row, most: usize) -> (Row, usize) {
 }
 
 fn unavailable(what: &str) -> Unavailable {
-    Unavailable(format!("the {what} does not answer"))
+    Unavailable::new(format!("the {what} does not answer"))
 }
 
 impl Database {

@@ -76,6 +76,9 @@ use members::Contact;
 /// Tests and the simulator use sizes with which a short run crosses every limit.
 const IS_SMALL: bool = cfg!(any(test, simulator));
 
+/// A command repeats a failed call no sooner than this, so a quicker answer shows that there was no outage.
+pub const FIRST_RETRY_MS: u64 = 500;
+
 /// The time, as the caller knows it.
 pub trait Timing: Send + Sync {
     fn now(&self) -> Now;

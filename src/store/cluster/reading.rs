@@ -16,7 +16,7 @@ const SEQUENTIAL_BYTES: usize = 32 << 10;
 impl Mirror {
     /// A failure of the cache is no damage of a log. The process restarts soon, and the read can then be repeated.
     fn as_read_error(&self, error: io::Error) -> io::Error {
-        if self.cache.check().is_err() { io::Error::other(Unavailable(error.to_string())) } else { error }
+        if self.cache.check().is_err() { io::Error::other(Unavailable::new(error.to_string())) } else { error }
     }
 
     pub(super) fn read_at(&self, node: &Arc<Node>, buf: &mut [u8], pos: u64) -> io::Result<usize> {

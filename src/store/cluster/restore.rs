@@ -13,13 +13,15 @@ use super::format::{ObjectName, Retained, is_damage};
 use super::garbage::KEEP_ALL;
 use super::manifest::Manifest;
 use super::members::{DRAFT, LEFT, halted_advice};
-use super::{Limits, Progress, Setup};
+use super::{FIRST_RETRY_MS, Limits, Progress, Setup};
 use crate::store::StoreError;
 
 /// No old process can be this many groups ahead of what the database and the bucket show.
 pub(super) const LEAP: i64 = 1 << 32;
 /// A busy cluster takes a checkpoint each minute, so a younger one suggests that it is running on another database.
 const QUIET_MS: i64 = 120_000;
+/// How often the journal is watched for a lease, if the database is away meanwhile.
+const WATCHES: usize = 5;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RestoreRequest {
@@ -219,11 +221,18 @@ fn find_idle_cluster(
     }
     progress(Progress::Stage("checking that no broker leads"));
     let last = journal.bounds()?.last;
-    setup.timing.pause(lease_ms);
-    if journal.bounds()?.last != last {
-        return refused("a broker is leading this cluster: stop all brokers first");
+    for _ in 0..WATCHES {
+        setup.timing.pause(lease_ms);
+        let asked_mono_ms = setup.timing.now().mono_ms;
+        if journal.bounds()?.last != last {
+            return refused("a broker is leading this cluster: stop all brokers first");
+        }
+        // A late answer may have waited for a database that was away, to which no leader could append either.
+        if setup.timing.now().mono_ms - asked_mono_ms < FIRST_RETRY_MS.cast_signed() {
+            return Ok((bucket, Some(last.number)));
+        }
     }
-    Ok((bucket, Some(last.number)))
+    refused("the database answers too slowly to show whether a broker leads: try again")
 }
 
 /// Leads for one checkpoint, which moves the groups after the newest one to the bucket.
@@ -234,10 +243,14 @@ fn checkpoint_journal(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<
     while follower.poll()?.groups > 0 {
         progress(Progress::Stage(&format!("reading the journal: group {}", follower.position().number)));
     }
-    let writer = match follower.claim()? {
-        Claimed::Won(writer) => writer,
-        Claimed::NotYet(_, error) => {
-            return error.map_or_else(|| refused("a broker has taken over: stop all brokers first"), Err);
+    let writer = loop {
+        match follower.claim()? {
+            Claimed::Won(writer) => break writer,
+            // The claim is in the journal, and its answer was lost.
+            Claimed::NotYet(again, None) if again.is_claiming() => follower = again,
+            Claimed::NotYet(_, error) => {
+                return error.map_or_else(|| refused("a broker has taken over: stop all brokers first"), Err);
+            }
         }
     };
     let mut checkpoint = Checkpoint::begin(&writer)?;

@@ -230,7 +230,11 @@ impl ViewedFile {
     /// A short or changed transaction index would show aborted records, so a read that a truncation has met must fail.
     fn unless_cut<T>(&self, node: &Node, read: io::Result<T>) -> io::Result<T> {
         let is_whole = self.purpose == Purpose::Warming || node.content.lock().truncations == self.truncations;
-        if is_whole { read } else { Err(io::Error::other(Unavailable("the leader has truncated the file".to_owned()))) }
+        if is_whole {
+            read
+        } else {
+            Err(io::Error::other(Unavailable::new("the leader has truncated the file".to_owned())))
+        }
     }
 }
 

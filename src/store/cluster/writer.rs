@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::IS_SMALL;
-use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use super::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
 use super::bulk::Meter;
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
@@ -185,7 +185,13 @@ impl Writer {
             self.check()?;
             let attempt = self.attempt(&mut appender);
             if appender.failures > 0 || attempt.is_err() {
-                *self.outage.lock() = attempt.clone().err().map(|Unavailable(why)| why);
+                *self.outage.lock() = attempt.clone().err().map(|error| error.why);
+            }
+            // A command has somebody who waits for it, and who can correct the cause.
+            if let Err(Unavailable { why, outage: Outage::Lasting }) = &attempt
+                && self.mirror.setup.contact.is_none()
+            {
+                self.end(why);
             }
             appender.failures = if attempt.is_ok() { 0 } else { appender.failures.saturating_add(1) };
             if appender.failures > 1 {
@@ -203,7 +209,7 @@ impl Writer {
         let row = self.form(appender);
         let bytes = row.body.len() as u64;
         if !appender.chain.append(row)? {
-            return Err(Unavailable("the journal does not end with this broker's last group".to_owned()));
+            return Err(Unavailable::new("the journal does not end with this broker's last group".to_owned()));
         }
         if bytes >= GROUP_BYTES as u64 / 2 {
             self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
@@ -329,7 +335,7 @@ impl Writer {
     pub fn announce(&self, condition: Condition) -> Result<Roster, Unavailable> {
         let mut control = self.control.lock();
         // A row that was withdrawn must not come back.
-        self.ended.get().map_or(Ok(()), |why| Err(Unavailable(why.clone())))?;
+        self.ended.get().map_or(Ok(()), |why| Err(Unavailable::new(why.clone())))?;
         let roster = announce(&mut **control, &self.mirror.setup, (true, self.position()), condition)?;
         roster.halted.iter().for_each(|reason| self.end(&halted_advice(reason)));
         // What is appended during the call may be counted twice, but is never left out.

@@ -118,7 +118,7 @@ impl Process {
     /// The rules for the cache's disk also strike the bucket, so that checks can suspend the faults of both.
     fn bucket(&self) -> Result<&MemObjects, Unavailable> {
         let struck = self.cache.faults().check(Operation::Read, Path::new("bucket"));
-        struck.map(|()| &self.objects).map_err(|_| Unavailable("the bucket does not answer".to_owned()))
+        struck.map(|()| &self.objects).map_err(|_| Unavailable::new("the bucket does not answer".to_owned()))
     }
 }
 
@@ -149,7 +149,7 @@ impl SharedJournal for Process {
         writer.end(KILLED);
         // Followers can read this last group, and a fail-over can still lose it.
         self.journal.inject(JournalFault::Unconfirmed);
-        self.journal.append(after, &shorter).and(Err(Unavailable(KILLED.to_owned())))
+        self.journal.append(after, &shorter).and(Err(Unavailable::new(KILLED.to_owned())))
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {

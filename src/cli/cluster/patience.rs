@@ -1,0 +1,201 @@
+//! Makes a command's calls wait through an outage of the database or the bucket. A move can take hours, and cannot resume.
+//!
+//! A call is repeated until it succeeds, its error is a lasting one, or the patience is used up.
+
+use std::io::{self, IsTerminal, Write};
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::store::cluster::backend::{
+    Bounds, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
+};
+use crate::store::cluster::{FIRST_RETRY_MS, Setup, Timing};
+
+#[cfg(test)]
+mod tests;
+
+/// How long one call is repeated.
+const PATIENCE_MS: i64 = 15 * 60_000;
+/// The same while the back end has never answered, which more likely means a wrong address.
+const FIRST_PATIENCE_MS: i64 = 10_000;
+const LONGEST_PAUSE_MS: u64 = 5_000;
+/// The time between two lines about one outage.
+const REMINDER_MS: i64 = 30_000;
+
+type Say = Arc<dyn Fn(&str) + Send + Sync>;
+
+/// Makes the calls of both back ends wait, and say so on standard error.
+pub(super) fn waiting(setup: Setup) -> Setup {
+    let say = |line: &str| {
+        // On a terminal, the line replaces the progress bar, which is then drawn again below it.
+        let erase = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+        drop(writeln!(io::stderr(), "{erase}{line}"));
+    };
+    waiting_with(setup, Arc::new(say))
+}
+
+fn waiting_with(setup: Setup, say: Say) -> Setup {
+    let database = Waiter::new("the database", Arc::clone(&setup.timing), Arc::clone(&say));
+    let bucket = Waiter::new("the bucket", Arc::clone(&setup.timing), say);
+    let connect = setup.connect;
+    Setup {
+        connect: Arc::new(move || Box::new(Patient { inner: connect(), waiter: Arc::clone(&database) })),
+        objects: Arc::new(Patient { inner: setup.objects, waiter: bucket }),
+        ..setup
+    }
+}
+
+/// Waits for one back end. All threads and connections share it, so an outage is reported once.
+struct Waiter {
+    name: &'static str,
+    timing: Arc<dyn Timing>,
+    say: Say,
+    contact: Mutex<Contact>,
+}
+
+#[derive(Default)]
+struct Contact {
+    has_answered: bool,
+    /// When the last line about the present outage was written.
+    said_mono_ms: Option<i64>,
+}
+
+impl Waiter {
+    fn new(name: &'static str, timing: Arc<dyn Timing>, say: Say) -> Arc<Self> {
+        Arc::new(Self { name, timing, say, contact: Mutex::default() })
+    }
+
+    fn repeat<T>(&self, mut call: impl FnMut() -> Result<T, Unavailable>) -> Result<T, Unavailable> {
+        let began_mono_ms = self.timing.now().mono_ms;
+        let mut pause_ms = FIRST_RETRY_MS;
+        loop {
+            match call() {
+                Ok(answer) => {
+                    self.note_answer(pause_ms > FIRST_RETRY_MS);
+                    return Ok(answer);
+                }
+                Err(error) => self.note_failure(error, began_mono_ms)?,
+            }
+            self.timing.pause(pause_ms);
+            pause_ms = (2 * pause_ms).min(LONGEST_PAUSE_MS);
+        }
+    }
+
+    fn note_answer(&self, has_waited: bool) {
+        let mut contact = self.contact.lock();
+        contact.has_answered = true;
+        if has_waited && contact.said_mono_ms.take().is_some() {
+            (self.say)(&format!("{} answers again", self.name));
+        }
+    }
+
+    /// Fails if the call must not be repeated.
+    fn note_failure(&self, error: Unavailable, began_mono_ms: i64) -> Result<(), Unavailable> {
+        let mono_ms = self.timing.now().mono_ms;
+        let mut contact = self.contact.lock();
+        contact.has_answered |= error.outage == Outage::Busy;
+        let patience_ms = match error.outage {
+            Outage::Lasting => return Err(error),
+            Outage::Unreachable if !contact.has_answered => FIRST_PATIENCE_MS,
+            Outage::Unreachable | Outage::Busy => PATIENCE_MS,
+        };
+        let waited_ms = mono_ms - began_mono_ms;
+        if waited_ms >= patience_ms {
+            return Err(Unavailable::lasting(format!("gave up after {} s: {error}", waited_ms / 1_000)));
+        }
+        if contact.said_mono_ms.is_none_or(|said_ms| mono_ms - said_ms >= REMINDER_MS) {
+            contact.said_mono_ms = Some(mono_ms);
+            (self.say)(&format!("waiting up to {} s, because {error}", (patience_ms - waited_ms) / 1_000));
+        }
+        Ok(())
+    }
+}
+
+struct Patient<T> {
+    inner: T,
+    waiter: Arc<Waiter>,
+}
+
+impl Objects for Patient<Arc<dyn Objects>> {
+    fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.put(name, bytes.clone()))
+    }
+
+    fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
+        self.waiter.repeat(|| self.inner.get(name, range.clone()))
+    }
+
+    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+        self.waiter.repeat(|| self.inner.list(folder))
+    }
+
+    fn folders(&self) -> Result<Vec<String>, Unavailable> {
+        self.waiter.repeat(|| self.inner.folders())
+    }
+
+    fn delete(&self, names: &[String]) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.delete(names))
+    }
+}
+
+impl SharedJournal for Patient<Box<dyn SharedJournal>> {
+    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+        self.waiter.repeat(|| self.inner.identity())
+    }
+
+    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.create(id, first))
+    }
+
+    /// If only the answer was lost, brokers may be serving the new journal. Replacing it again would lose their records.
+    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        let mut was_tried = false;
+        self.waiter.repeat(|| {
+            if was_tried && self.inner.identity()?.is_some() && self.inner.bounds()?.last.number >= first.at.number {
+                return Ok(());
+            }
+            was_tried = true;
+            self.inner.recreate(id, first)
+        })
+    }
+
+    /// If only the answer was lost, the repeated append returns false. The caller's resync then finds the group.
+    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+        self.waiter.repeat(|| self.inner.append(after, row))
+    }
+
+    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+        self.waiter.repeat(|| self.inner.read(after))
+    }
+
+    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.waiter.repeat(|| self.inner.contains(at))
+    }
+
+    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+        self.waiter.repeat(|| self.inner.bounds())
+    }
+
+    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+        self.waiter.repeat(|| self.inner.trim(at))
+    }
+
+    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+        self.waiter.repeat(|| self.inner.announce(me, leads))
+    }
+
+    fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.withdraw(node, writer))
+    }
+
+    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.forget(node))
+    }
+
+    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.halt(reason))
+    }
+}
