@@ -100,6 +100,10 @@ fn wrong_buckets() {
     let page = s3::open(URL, &http(|_| response("200 OK", "<html></html>")), Seaweed::KEYS);
     assert_says(page.list("id"), &["does not answer as S3 does"]);
     assert_says(page.folders(), &["does not answer as S3 does"]);
+    let more = "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>";
+    let short = s3::open(URL, &http(|_| response("200 OK", more)), Seaweed::KEYS);
+    assert_says(short.list("id"), &["cut short"]);
+    assert_says(short.folders(), &["cut short"]);
     assert_says(s3::open(URL, "http://no..name", Seaweed::KEYS).list("id"), &["does not resolve"]);
 
     let partly = |code: &str| {

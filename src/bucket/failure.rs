@@ -20,6 +20,8 @@ pub(super) enum Failure {
     Silent,
     Tls(&'static str),
     NotS3,
+    /// A listing ends in the middle, or announces more objects and no way to ask for them.
+    CutShort,
     Refused(Refusal),
 }
 
@@ -37,6 +39,11 @@ const CHECK_ENDPOINT: &str = "check cluster.bucket_endpoint";
 /// Yields the contents of the XML elements that begin with `tag`, if they are single words.
 fn words<'a>(body: &'a str, tag: &'a str) -> impl Iterator<Item = &'a str> {
     body.split(tag).skip(1).filter_map(|rest| rest.split('<').next()).filter(|text| is_word(text))
+}
+
+/// Returns the text of the first XML element that begins with `tag`, which is empty if there is none.
+fn element<'a>(body: &'a str, tag: &str) -> &'a str {
+    body.split(tag).nth(1).and_then(|rest| rest.split('<').next()).unwrap_or_default().trim()
 }
 
 fn is_word(text: &str) -> bool {
@@ -67,7 +74,7 @@ impl Failure {
         let code = if !response.status().is_success() {
             words(&text(), "<Code>").next().unwrap_or_default().to_owned()
         } else if has("list-type") {
-            return (!text().contains("<ListBucketResult")).then_some(Self::NotS3);
+            return Self::of_listing(&text());
         } else if has("delete") {
             words(&text(), "<Code>").find(|code| *code != "NoSuchKey")?.to_owned()
         } else {
@@ -79,6 +86,15 @@ impl Failure {
         Some(Self::Refused(Refusal { status: response.status().as_u16(), code, region }))
     }
 
+    fn of_listing(page: &str) -> Option<Self> {
+        let Some((_, rest)) = page.split_once("<ListBucketResult") else { return Some(Self::NotS3) };
+        let is_empty_element = rest.split_once('>').is_some_and(|(attributes, _)| attributes.ends_with('/'));
+        let is_closed = is_empty_element || rest.contains("</ListBucketResult>");
+        let has_more = element(rest, "<IsTruncated>").eq_ignore_ascii_case("true");
+        let can_go_on = !element(rest, "<NextContinuationToken>").is_empty();
+        (!is_closed || has_more && !can_go_on).then_some(Self::CutShort)
+    }
+
     /// Finds the failure that the transport gave to the library. Without one, the library could not read an answer.
     pub(super) fn of_library(error: &object_store::Error) -> Self {
         causes(error).find_map(|cause| cause.downcast_ref::<Self>()).cloned().unwrap_or(Self::NotS3)
@@ -86,7 +102,9 @@ impl Failure {
 
     pub(super) fn outage(&self) -> Outage {
         match self {
-            Self::UnknownHost | Self::Unreachable(_) | Self::Closed | Self::Silent => Outage::Unreachable,
+            Self::UnknownHost | Self::Unreachable(_) | Self::Closed | Self::Silent | Self::CutShort => {
+                Outage::Unreachable
+            }
             Self::Refused(refusal) if refusal.may_pass() => Outage::Busy,
             Self::Tls(_) | Self::NotS3 | Self::Refused(_) => Outage::Lasting,
         }
@@ -108,7 +126,7 @@ impl Failure {
         match self {
             Self::UnknownHost => format!("{self}: {CHECK_ENDPOINT} and cluster.bucket_region"),
             Self::Unreachable(_) | Self::NotS3 => format!("{self}: {CHECK_ENDPOINT}"),
-            Self::Closed | Self::Silent | Self::Tls(_) => self.to_string(),
+            Self::Closed | Self::Silent | Self::CutShort | Self::Tls(_) => self.to_string(),
             Self::Refused(refusal) => {
                 refusal.predicate(action).unwrap_or_else(|| format!("{self} when asked to {action}"))
             }
@@ -126,6 +144,7 @@ impl fmt::Display for Failure {
             Self::Closed => f.write_str("closed the connection"),
             Self::Silent => write!(f, "did not answer for {} s", PATIENCE.as_secs()),
             Self::Tls(predicate) => f.write_str(predicate),
+            Self::CutShort => f.write_str("sent a listing that is cut short"),
             Self::NotS3 => f.write_str("does not answer as S3 does"),
             Self::Refused(Refusal { status, code, .. }) if code.is_empty() => {
                 write!(f, "answered with status {status}")
@@ -180,5 +199,27 @@ fn of_tls(error: &rustls::Error) -> &'static str {
         | CertificateError::NotValidYet
         | CertificateError::NotValidYetContext { .. } => "has a certificate that has expired or is not valid yet",
         _ => "has a certificate that no known CA has issued: name the file of its CA in AWS_CA_BUNDLE",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Failure;
+
+    #[test]
+    fn a_listing_that_is_cut_short_is_an_error() {
+        let page = |inside: &str| format!("<ListBucketResult xmlns=\"a/b\">{inside}</ListBucketResult>");
+        let has_more = "<IsTruncated>true</IsTruncated>";
+        for (text, is_cut_short) in [
+            (page("<IsTruncated>false</IsTruncated>"), false),
+            (page(&format!("{has_more}<NextContinuationToken>1/a=</NextContinuationToken>")), false),
+            ("<ListBucketResult/>".to_owned(), false),
+            (page(has_more), true),
+            (page(&format!("{has_more}<NextContinuationToken></NextContinuationToken>")), true),
+            (page(&format!("{has_more}<NextMarker>a</NextMarker>")), true),
+            ("<ListBucketResult><Contents><Key>a</Key></Contents>".to_owned(), true),
+        ] {
+            assert_eq!(Failure::of_listing(&text), is_cut_short.then_some(Failure::CutShort), "{text}");
+        }
     }
 }

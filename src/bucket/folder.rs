@@ -5,7 +5,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::ops::{ControlFlow, Range};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -35,7 +35,7 @@ fn outage_of(error: &io::Error) -> Outage {
 /// Yields the entries of a directory with their names, except unfinished objects and the file system's own.
 fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
     let mut found = Vec::new();
-    for entry in if_present(fs::read_dir(directory))?.into_iter().flatten() {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         if !name.starts_with('.') && name != "lost+found" {
@@ -47,8 +47,15 @@ fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
 
 type Visit<'a> = &'a mut dyn FnMut(Listed) -> ControlFlow<()>;
 
-/// Visits the objects below a directory, whose names get `prefix` in front.
+/// Returns the device and the inode of a directory, or `None` if there is none.
+fn identity(directory: &Path) -> io::Result<Option<(u64, u64)>> {
+    Ok(if_present(fs::metadata(directory))?.filter(fs::Metadata::is_dir).map(|found| (found.dev(), found.ino())))
+}
+
+/// Visits the objects below a directory, whose names get `prefix` in front. An object may be deleted meanwhile. But
+/// nothing here removes a directory, and one that disappears would leave the listing cut short.
 fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlFlow<()>> {
+    let before = identity(directory)?;
     for (name, entry) in entries(directory)? {
         let flow = match if_present(entry.metadata())? {
             Some(found) if found.is_dir() => walk(&entry.path(), &format!("{prefix}{name}/"), visit)?,
@@ -58,6 +65,9 @@ fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlF
         if flow.is_break() {
             return Ok(flow);
         }
+    }
+    if identity(directory)? != before {
+        return Err(io::Error::other("a directory was moved or removed during the listing"));
     }
     Ok(ControlFlow::Continue(()))
 }
@@ -69,20 +79,20 @@ impl Folder {
         Ok(Self(PathBuf::from(&*path)))
     }
 
-    /// Looks for the folder afterwards, so that its absence never passes for that of an object.
+    /// Looks for the folder before and afterwards, so that its absence never passes for that of an object.
     fn call<T>(&self, action: &str, work: impl FnOnce() -> io::Result<T>) -> Result<T, Unavailable> {
-        let (done, folder) = (work(), self.0.display());
+        let folder = self.0.display();
         let failed = |error: io::Error| {
             let cause = error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase();
-            Unavailable {
-                why: format!("the folder {folder} in cluster.bucket cannot be {action}: {cause}"),
-                outage: outage_of(&error),
-            }
+            let why = format!("the folder {folder} in cluster.bucket cannot be {action}: {cause}");
+            Unavailable { why, outage: outage_of(&error) }
         };
-        if !if_present(fs::metadata(&self.0)).map_err(failed)?.is_some_and(|found| found.is_dir()) {
-            return Err(Unavailable::new(format!(
-                "the folder {folder} does not exist: create it, or correct cluster.bucket"
-            )));
+        let absent =
+            || Unavailable::new(format!("the folder {folder} does not exist: create it, or correct cluster.bucket"));
+        let before = identity(&self.0).map_err(failed)?.ok_or_else(absent)?;
+        let done = work();
+        if identity(&self.0).map_err(failed)?.ok_or_else(absent)? != before {
+            return Err(failed(io::Error::other("its volume was mounted or unmounted meanwhile")));
         }
         done.map_err(failed)
     }
@@ -139,7 +149,11 @@ impl Objects for Folder {
             listed.push(object);
             ControlFlow::Continue(())
         };
-        self.call("listed", || walk(&self.0.join(folder), "", &mut keep).map(drop))?;
+        let directory = self.0.join(folder);
+        self.call("listed", || match identity(&directory)? {
+            Some(_) => walk(&directory, "", &mut keep).map(drop),
+            None => Ok(()),
+        })?;
         listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         Ok(listed)
     }
@@ -148,7 +162,8 @@ impl Objects for Folder {
         self.call("listed", || {
             let mut names = Vec::new();
             for (name, entry) in entries(&self.0)? {
-                if walk(&entry.path(), "", &mut |_| ControlFlow::Break(()))?.is_break() {
+                let is_directory = identity(&entry.path())?.is_some();
+                if is_directory && walk(&entry.path(), "", &mut |_| ControlFlow::Break(()))?.is_break() {
                     names.push(name);
                 }
             }
@@ -162,5 +177,32 @@ impl Objects for Folder {
         names.iter().try_for_each(|name| check_name(name))?;
         let remove = |name| if_present(fs::remove_file(self.0.join(name))).map(drop);
         self.call("written", || names.iter().try_for_each(remove))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listing_during_which_a_directory_goes_away_is_an_error() {
+        for (moved, is_replaced) in [("mount", true), ("mount", false), ("mount/id", true), ("mount/id/data", true)] {
+            let root = tempfile::TempDir::new().unwrap();
+            let folder = Folder(root.path().join("mount"));
+            fs::create_dir(&folder.0).unwrap();
+            for name in ["id/data/1", "id/data/2"] {
+                folder.put(name, Bytes::new()).unwrap();
+            }
+            let moved = root.path().join(moved);
+            let mut move_away = |_| {
+                fs::rename(&moved, root.path().join("away")).unwrap();
+                if is_replaced {
+                    fs::create_dir(&moved).unwrap();
+                }
+                ControlFlow::Continue(())
+            };
+            let listed = folder.call("listed", || walk(&folder.0.join("id/data"), "", &mut move_away).map(drop));
+            assert!(listed.is_err(), "{moved:?}");
+        }
     }
 }

@@ -62,6 +62,7 @@ impl S3 {
             | Failure::Unreachable(_)
             | Failure::Closed
             | Failure::Silent
+            | Failure::CutShort
             | Failure::Tls(_)
             | Failure::Refused(_)) => format!("the {source} {failure}"),
         };
