@@ -129,6 +129,10 @@ pub enum Bug {
     RootsCollected,
     /// A cut's floor passes an object whose upload is under way.
     NameClosedBeforeStored,
+    /// A leader goes on with a bucket that lacks its last checkpoint.
+    BucketTakenOnTrust,
+    /// The bucket is checked before a checkpoint, but not after each upload.
+    UploadNotWitnessed,
     /// A checkpoint halts the cluster over lost groups that its own leader can append again.
     HaltedBeforeRepair,
     /// A broker halts the cluster over lost groups that another one is appending again.
@@ -246,6 +250,10 @@ pub const OF_CLUSTER_LOSSES: [(Bug, &str); 3] = [
     (Bug::HaltedDuringRepair, "halted-during-repair"),
     (Bug::ResyncWithAnotherCluster, "resync-with-another-cluster"),
 ];
+
+/// The bugs that a bucket shows which is replaced for a while.
+pub const OF_CLUSTER_BUCKETS: [(Bug, &str); 2] =
+    [(Bug::BucketTakenOnTrust, "bucket-taken-on-trust"), (Bug::UploadNotWitnessed, "upload-not-witnessed")];
 
 /// The bugs in how the members of a cluster work together.
 pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 5] = [

@@ -130,6 +130,36 @@ def object_lost(stage: Stage) -> None:
     until("the record is read", lambda: RECORD_BYTES in sizes, 60)
 
 
+def checkpoint_missing(stage: Stage) -> None:
+    """The bucket's volume is unmounted, which leaves its empty mount point."""
+    cluster = Cluster(stage, [OFTEN])
+    cluster.write(1)
+    written = time.time()
+    until("a checkpoint", lambda: cluster.metric("cluster_checkpoint_timestamp_seconds") > written, 60)
+    cluster.lose_bucket()
+    cluster.bucket.mkdir()
+    cluster.write(1)
+    stage.begins()
+    stage.fires()
+
+    def mount() -> None:
+        cluster.bucket.rename(stage.folder / "covered")
+        cluster.mend_bucket()
+
+    case = ["The real bucket exists"]
+    stage.fails_at("oncelog healthcheck | awk", lambda: stage.follow(cases=case))
+    stage.follow({"Bring the real bucket back": mount}, case)
+    stage.clears()
+    cluster.service.kill()
+    cluster.service.start()
+    reader = load.consumer(cluster.service.address, "readers")
+    stage.callback(reader.close)
+    reader.subscribe([TOPIC])
+    sizes: list[int] = []
+    stage.work(lambda: sizes.extend(len(record) for record in reader.consume(1, 0.5)), 0)
+    until("both records are read", lambda: sizes == [RECORD_BYTES] * 2, 60)
+
+
 def groups_resent(stage: Stage) -> None:
     """The database loses its last commits."""
     cluster = Cluster(stage, ["cluster.checkpoint_interval_ms=3600000"])
@@ -271,6 +301,7 @@ SCENES = {
     "OncelogClusterNoLeader": no_leader,
     "OncelogClusterHalted": halted,
     "OncelogClusterObjectLost": object_lost,
+    "OncelogClusterCheckpointMissing": checkpoint_missing,
     "OncelogClusterGroupsResent": groups_resent,
     "OncelogClusterLeaderChanges": leader_changes,
     "OncelogClusterNoWarmFollower": no_warm_follower,

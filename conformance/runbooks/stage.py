@@ -12,7 +12,7 @@ from typing import Any
 from confluent_kafka import KafkaException
 
 from broker import Prometheus, until
-from reader import Hand, Reader
+from reader import Hand, Reader, RunbookMismatch
 from service import Service
 from volume import Volume
 
@@ -220,6 +220,17 @@ class Stage(contextlib.ExitStack):
         service.must_get_ready = True
         self.say(f"the last check of runbook {alert or self.alert} fails without the cure")
         return failure
+
+    def fails_at(self, command: str, follow: Callable[[], None]) -> None:
+        """Follows a runbook without its cure, and demands that the block with this command fails."""
+        try:
+            follow()
+        except RunbookMismatch as mismatch:
+            if not str(mismatch).startswith("ended with") or command not in str(mismatch):
+                raise
+            self.say("fails its last check without the cure")
+        else:
+            raise AssertionError("the runbook's last check passes without the cure")
 
     def clears(self) -> None:
         self.cleared_s = self.becomes("clears", lambda state: state != "firing")

@@ -37,6 +37,7 @@ pub(super) struct Cluster {
     journal_bytes: IntGauge,
     follower_lag: Gauge,
     checkpoint: Gauge,
+    checkpoint_missing: IntGauge,
     cache_bytes: IntGauge,
     cache_misses: IntCounter,
     lost_pieces: IntCounter,
@@ -94,6 +95,7 @@ impl Cluster {
             journal_bytes: gauge("journal_bytes", "Space that the journal takes in the database, as its leader measures it")?,
             follower_lag: registrar.gauge("cluster_follower_lag_seconds", "Age of the last group when this follower read it")?,
             checkpoint: registrar.gauge("cluster_checkpoint_timestamp_seconds", checkpoint)?,
+            checkpoint_missing: gauge("checkpoint_missing", "1 while this broker leads and the bucket lacks its last checkpoint")?,
             cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
             cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
             lost_pieces: counter("lost_pieces", "Downloads that found their object missing or wrong")?,
@@ -127,6 +129,10 @@ impl Metrics {
         let Some(cluster) = &self.cluster else { return };
         cluster.leader.set(is_leading.into());
         cluster.journal_bytes.set(count(journal_bytes));
+    }
+
+    pub fn set_checkpoint_missing(&self, is_missing: bool) {
+        self.cluster.iter().for_each(|cluster| cluster.checkpoint_missing.set(is_missing.into()));
     }
 
     pub fn set_roster(&self, members: usize, is_halted: bool, has_synchronous_standby: bool) {

@@ -261,6 +261,41 @@ fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
 }
 
 #[test]
+fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
+    for kind in ["empty", "stale", "without manifests"] {
+        let (mut broker, mut client) = leader(|config| config.cluster.database_bytes_per_second = 0);
+        let objects = broker.back_ends.objects.clone();
+        let stale = objects.with(|objects| objects.clone());
+        assert_eq!(client.produce("t", 0, None, &large()).code, 0);
+        evict(&broker);
+        await_checkpoint(&broker);
+        let real = objects.with(|objects| {
+            let real = objects.clone();
+            match kind {
+                "empty" => objects.clear(),
+                "stale" => *objects = stale,
+                _ => objects.retain(|name, _| !name.contains("/checkpoints/")),
+            }
+            real
+        });
+        eventually("an alert", || (metric(&broker, "oncelog_cluster_checkpoint_missing") == 1.0).then_some(()));
+        let first = broker.back_ends.journal.positions()[0];
+        assert!(readiness(&broker).contains("the journal is kept, because the bucket lacks"), "{kind}");
+        assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, 0, "{kind}");
+        assert_eq!(client.produce("t", 1, None, &large()).code, 0);
+        commit(&mut client, "meanwhile");
+        assert_eq!(broker.back_ends.journal.positions()[0], first, "{kind}");
+        objects.with(|objects| *objects = real);
+        await_checkpoint(&broker);
+        eventually("no alert", || (metric(&broker, "oncelog_cluster_checkpoint_missing") == 0.0).then_some(()));
+        assert_eq!(metric(&broker, "oncelog_cluster_lost_pieces_total"), 0.0, "{kind}");
+        broker.crash();
+        broker.start_again(|_| {});
+        assert_eq!(counts(&mut broker.connect()), [2, 2], "{kind}");
+    }
+}
+
+#[test]
 fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
     const LIMIT: u64 = 4 << 20;
     for (journal_bytes, cache_bytes) in [(LIMIT, 16 * LIMIT), (16 * LIMIT, LIMIT)] {

@@ -8,9 +8,12 @@ use crate::cli::size;
 use crate::cli::table::{json, table};
 use crate::config::Config;
 use crate::server::{BackEnds, open_database};
-use crate::store::cluster::backend::{SharedJournal, Unavailable};
+use crate::store::cluster::backend::{Position, SharedJournal, Unavailable};
 use crate::store::cluster::members::{Contact, Description, halted_advice};
 use crate::store::cluster::{Bucket, BucketUsage};
+
+const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
+                                does not lead to an older copy";
 
 #[derive(Serialize)]
 struct Status {
@@ -27,6 +30,8 @@ struct Database {
     has_synchronous_standby: bool,
     first_group: i64,
     last_group: i64,
+    #[serde(skip)]
+    last: Position,
     journal_bytes: u64,
     members: Vec<Member>,
 }
@@ -81,7 +86,11 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     let folders = noted(back_ends.objects.folders(), &mut problems);
     let cluster_id = cluster_id.or_else(|| folders.as_ref()?.first().cloned());
     let usage = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id).usage());
-    let bucket = usage.and_then(|usage| noted(usage, &mut problems)).map(stored);
+    let usage = usage.and_then(|usage| noted(usage, &mut problems));
+    if usage.as_ref().zip(database.as_ref()).is_some_and(|(usage, database)| usage.lacks_checkpoint_of(database.last)) {
+        problems.push(LACKS_CHECKPOINT.to_owned());
+    }
+    let bucket = usage.map(stored);
     if database.is_none() && bucket.is_none() {
         return Err(problems.join("; "));
     }
@@ -116,6 +125,7 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
         has_synchronous_standby: roster.has_synchronous_standby,
         first_group: bounds.first.number,
         last_group: bounds.last.number,
+        last: bounds.last,
         journal_bytes: bounds.bytes,
     };
     Ok((identity.id, database))

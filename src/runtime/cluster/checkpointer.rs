@@ -19,6 +19,8 @@ const URGENT_MS: i64 = 5_000;
 const IDLE_CHECKPOINTS: u32 = 3;
 const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
+/// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
+const CHECK_MS: i64 = 60_000;
 const RETRY_MS: u64 = 1_000;
 const POLL_MS: u64 = 50;
 /// A reader can hold a table for a moment, so only this many failures in a row are reported.
@@ -44,6 +46,7 @@ pub struct Checkpointer {
     failed_trims: u32,
     uncollected: Option<Finished>,
     collect_mono_ms: i64,
+    check_mono_ms: i64,
 }
 
 impl Checkpointer {
@@ -62,6 +65,7 @@ impl Checkpointer {
             failed_trims: 0,
             uncollected: None,
             collect_mono_ms: now.mono_ms,
+            check_mono_ms: now.mono_ms,
         }
     }
 
@@ -76,7 +80,23 @@ impl Checkpointer {
         }
     }
 
+    /// Checks the bucket if that is due, or if it has lacked the checkpoint before.
+    fn is_checkpoint_missing(&mut self, now: Now) -> bool {
+        let mirror = self.leadership.writer.mirror();
+        if now.mono_ms >= self.check_mono_ms || mirror.missing_checkpoint().is_some() {
+            self.check_mono_ms = now.mono_ms + self.schedule.interval_ms.min(CHECK_MS);
+            if let Err(why) = mirror.check_bucket() {
+                // The mirror reports a missing checkpoint, and the next checkpoint reports a bucket that is away.
+                tracing::debug!(%why, "the bucket is checked again later");
+            }
+        }
+        mirror.missing_checkpoint().is_some()
+    }
+
     fn try_step(&mut self, now: Now) -> Result<u64, StoreError> {
+        if self.is_checkpoint_missing(now) {
+            return Ok(RETRY_MS);
+        }
         let writer = &self.leadership.writer;
         if let Some(running) = &mut self.running {
             let Some(finished) = running.step(writer)? else { return Ok(0) };
@@ -87,7 +107,8 @@ impl Checkpointer {
             self.uncollected = (now.mono_ms >= self.collect_mono_ms).then_some(finished);
             return Ok(0);
         }
-        let trimmed = self.untrimmed.map_or(Ok(true), |at| writer.trim(at));
+        let trimmed =
+            self.untrimmed.map_or(Ok(true), |at| writer.mirror().check_bucket().and_then(|()| writer.trim(at)));
         let is_trimmed = trimmed == Ok(true);
         self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
         let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);

@@ -141,6 +141,7 @@ impl Leadership {
         }
         // The ports go by this lease until recovery has ended.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
+        metrics.set_checkpoint_missing(self.writer.mirror().missing_checkpoint().is_some());
         metrics.set_leading(!self.is_cut_off(), self.writer.journal_bytes());
         let lacks = roster.map(|roster| self.wants_standby && !roster.has_synchronous_standby);
         if lacks.is_some_and(|lacks| !self.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks) {
@@ -261,7 +262,11 @@ impl Leadership {
         };
         let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
         let of_members = self.shared_address().into_iter().chain(self.isolated_follower());
-        Upkeep::ALL.into_iter().filter_map(grows).chain(standby).chain(of_members).collect()
+        let of_journal: Vec<String> = match self.writer.mirror().missing_checkpoint() {
+            Some(why) => vec![format!("the journal is kept, because {why}")],
+            None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
+        };
+        of_journal.into_iter().chain(standby).chain(of_members).collect()
     }
 }
 

@@ -29,6 +29,14 @@ pub struct BucketUsage {
     pub missing: usize,
 }
 
+impl BucketUsage {
+    /// Whether a journal that reached `last` before the bucket was read has been trimmed after a checkpoint that the bucket
+    /// lacks. A lap begins only after a checkpoint in the lap before.
+    pub fn lacks_checkpoint_of(&self, last: Position) -> bool {
+        last.lap > self.checkpoints.last().map_or(0, |newest| newest.at.lap + 1)
+    }
+}
+
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
         Self { objects, id: id.to_owned() }
@@ -38,16 +46,21 @@ impl Bucket {
         &self.id
     }
 
-    fn data_name(&self, name: &ObjectName) -> String {
+    pub(super) fn data_name(&self, name: &ObjectName) -> String {
         format!("{}/data/{name}", self.id)
     }
 
-    fn manifest_name(&self, at: &Position) -> String {
+    pub(super) fn manifest_name(&self, at: &Position) -> String {
         format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
     }
 
     fn draft_name(&self) -> String {
         format!("{}/draft", self.id)
+    }
+
+    /// Takes the whole name of an object, and downloads nothing.
+    pub(super) fn has(&self, name: &str) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(name, Some(0..0))?.is_some())
     }
 
     /// Whether the checkpoints are those of an adoption that is not final. This holds whatever database is used.

@@ -136,7 +136,7 @@ impl Pack {
     /// Uploads the object, and only then sends its pieces. Returns its size.
     pub fn upload(self) -> io::Result<usize> {
         let (mirror, size) = (&self.writer.mirror, self.bytes.len());
-        let uploaded = mirror.bucket.put_data(&self.name.1, self.bytes).map_err(io::Error::other);
+        let uploaded = mirror.upload(&self.name.1, &self.bytes).map_err(io::Error::other);
         if !is_in(if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload }) {
             uploaded?;
         }

@@ -21,7 +21,7 @@ use super::format::{Entry, ObjectName, Piece, Retained};
 use super::garbage::retain;
 use super::manifest::{ListedFile, Manifest};
 use super::members::halted_advice;
-use super::mirror::State;
+use super::mirror::{Mirror, State};
 use super::node::{INLINE_BYTES, read_held};
 use super::packing::{OBJECT_BYTES, into_objects, new_ranges, pack, sparse_objects};
 use super::spans::{Spans, length};
@@ -86,9 +86,12 @@ fn unreadable(error: io::Error) -> StoreError {
 }
 
 impl Checkpoint {
-    /// Takes the cut. After `Busy` the leader can go on, and try again later.
+    /// Takes the cut. After `Busy` the leader can go on, and try again later. So it can after `Damaged`, which means that the
+    /// bucket lacks the last checkpoint.
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
-        check_newest_manifest(writer)?;
+        let manifests = writer.mirror.bucket.manifests()?;
+        check_newest_manifest(writer, &manifests)?;
+        check_last_checkpoint(&writer.mirror, &manifests)?;
         let (mirror, wall_ms) = (&writer.mirror, writer.mirror.setup.timing.now().wall_ms);
         let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
         let mut replica = mirror.replica.lock();
@@ -176,9 +179,10 @@ impl Checkpoint {
             self.manifest.checkpoints.push(Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false });
             retain(&mut self.manifest.checkpoints, mirror.setup.limits.history_ms);
         }
-        mirror.bucket.put_manifest(at, &self.manifest)?;
+        mirror.witnessed(&|| mirror.bucket.put_manifest(at, &self.manifest))?;
         let checkpoints = self.manifest.checkpoints.clone();
         mirror.state.lock().send(Entry::Checkpoints(checkpoints.clone())).map_err(unreadable)?;
+        mirror.forget_upload();
         writer.confirm()?;
         Ok(Finished { at, checkpoints, live_bytes: self.manifest.pieces().map(|span| length(&span.range)).sum() })
     }
@@ -186,8 +190,8 @@ impl Checkpoint {
 
 /// A manifest that this journal does not lead to means that the database went back, or that a copy of it uses this bucket.
 /// Going on would delete the other history's objects.
-fn check_newest_manifest(writer: &Writer) -> Result<(), StoreError> {
-    let Some(newest) = writer.mirror.bucket.manifests()?.pop() else { return Ok(()) };
+fn check_newest_manifest(writer: &Writer, manifests: &[Position]) -> Result<(), StoreError> {
+    let Some(&newest) = manifests.last() else { return Ok(()) };
     let belongs = || -> Result<bool, Unavailable> {
         let mut control = writer.control.lock();
         Ok(control.contains(newest)? || newest.number < control.bounds()?.first.number)
@@ -200,6 +204,19 @@ fn check_newest_manifest(writer: &Writer) -> Result<(), StoreError> {
     writer.control.lock().halt(&reason)?;
     writer.end(&halted_advice(&reason));
     writer.check()
+}
+
+/// A checkpoint builds on the objects of the last one, and is worthless in a bucket that lacks them.
+fn check_last_checkpoint(mirror: &Mirror, manifests: &[Position]) -> Result<(), StoreError> {
+    if mirror.last_checkpoint_at().is_none_or(|at| manifests.contains(&at)) || is_in(Bug::BucketTakenOnTrust) {
+        return Ok(());
+    }
+    let checked = mirror.check_bucket();
+    if let Some(why) = mirror.missing_checkpoint() {
+        return Err(StoreError::Damaged(why));
+    }
+    checked?;
+    Err(StoreError::Busy("the bucket has the last checkpoint, but its listing is cut short".to_owned()))
 }
 
 /// A file's index in the manifest, its length and its bytes.
@@ -294,7 +311,7 @@ fn upload(writer: &Writer, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>
     let name = writer.open_name().1;
     let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
     if !included.is_empty() {
-        bucket.put_data(&name, bytes.into())?;
+        writer.mirror.upload(&name, &bytes.into())?;
     }
     Ok(included.iter().map(|part| part.file).zip(pieces).collect())
 }

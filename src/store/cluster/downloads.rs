@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 use super::backend::Unavailable;
@@ -150,8 +151,19 @@ impl Mirror {
         self.fetch(node, &piece).map_err(|error| as_io(&error))
     }
 
+    /// A piece is lost only if the right bucket lacks it. Otherwise its log would stay damaged when that bucket is back.
+    fn download_piece(&self, piece: &Piece) -> Result<Bytes, StoreError> {
+        match self.bucket.piece(piece) {
+            Err(StoreError::Damaged(_)) => {
+                self.check_bucket_for_read()?;
+                self.bucket.piece(piece)
+            }
+            downloaded => downloaded,
+        }
+    }
+
     pub(super) fn fetch(&self, node: &Node, piece: &Piece) -> Result<Arc<Chunk>, StoreError> {
-        let bytes = self.bucket.piece(piece).inspect_err(|error| {
+        let bytes = self.download_piece(piece).inspect_err(|error| {
             self.counters.lost_pieces.fetch_add(matches!(error, StoreError::Damaged(_)).into(), Ordering::Relaxed);
         })?;
         let chunk = self.cache.chunk(piece.at, &[IoSlice::new(&bytes)]);

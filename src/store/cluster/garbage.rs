@@ -63,6 +63,9 @@ impl Finished {
         }
         let retained: SortedSet<i64> = self.checkpoints.iter().map(|checkpoint| checkpoint.at.number).collect();
         let mut manifests = bucket.manifests()?;
+        if !manifests.contains(&self.at) && !is_in(Bug::BucketTakenOnTrust) {
+            return Err(StoreError::Busy(format!("the bucket does not list checkpoint {}", self.at.number)));
+        }
         manifests.retain(|at| at.number < self.at.number && !retained.contains(&at.number));
         // The manifests go first, so that every one that is there has its objects.
         bucket.delete_manifests(&manifests)?;

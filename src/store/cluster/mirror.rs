@@ -15,6 +15,7 @@ use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
 use super::view::is_segment;
+use super::witness::Witness;
 use super::writer::Queue;
 use super::{IS_SMALL, Limits, Setup};
 use crate::engine::Now;
@@ -36,6 +37,7 @@ pub struct Mirror {
     pub(super) replica: Mutex<Replica>,
     /// Never held during I/O.
     pub(super) state: Mutex<State>,
+    pub(super) witness: Mutex<Witness>,
     pub(super) counters: Counters,
 }
 
@@ -121,6 +123,7 @@ impl Mirror {
             downloads: Downloads::default(),
             replica,
             state,
+            witness: Mutex::default(),
             counters: Counters::default(),
         })
     }

@@ -11,6 +11,7 @@
 //! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
 //! | `view` | The disk on which a follower opens a log |
 //! | `bulk` | Appends and compacted files that go to the bucket, past the database |
+//! | `witness` | Checking that the bucket is not an empty mount point or a stale copy |
 //! | `members` | What brokers tell each other |
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
@@ -46,6 +47,7 @@ mod rows;
 mod spans;
 mod view;
 mod warming;
+mod witness;
 mod writer;
 
 use std::path::PathBuf;

@@ -6,6 +6,7 @@
 //! leases, warming and formats. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod answers;
+pub mod buckets;
 mod copies;
 pub mod files;
 pub mod losses;

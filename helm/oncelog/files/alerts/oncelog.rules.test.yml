@@ -1540,6 +1540,32 @@ tests:
         eval_time: 92m
         exp_alerts: []
 
+  - name: "OncelogClusterCheckpointMissing: a: until the bucket is back; b: for one scrape"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_checkpoint_missing{job="oncelog",instance="a",namespace="a"}'
+        values: '0 1x4 0x4'
+      - series: 'oncelog_cluster_checkpoint_missing{job="oncelog",instance="b",namespace="b"}'
+        values: '0 0 0 1 0x6'
+    alert_rule_test:
+      - alertname: OncelogClusterCheckpointMissing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              namespace: a
+            exp_annotations:
+              summary: The bucket lacks the cluster's last checkpoint
+              description: >-
+                The bucket answers, but it is empty or an older copy. The leader keeps the journal, and refuses
+                records once that is full. Do not restart the brokers.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterCheckpointMissing.md
+      - alertname: OncelogClusterCheckpointMissing
+        eval_time: 7m
+        exp_alerts: []
+
   - name: "OncelogClusterGroupsResent: a: once, which shows for an hour; b: never"
     interval: 1m
     input_series:

@@ -622,6 +622,19 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterObjectLost.md
 
+      - alert: OncelogClusterCheckpointMissing
+        expr: max without (instance, pod) (oncelog_cluster_checkpoint_missing) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The bucket lacks the cluster's last checkpoint
+          description: >-
+            The bucket answers, but it is empty or an older copy. The leader keeps the journal, and refuses records
+            once that is full. Do not restart the brokers.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterCheckpointMissing.md
+
       - alert: OncelogClusterGroupsResent
         expr: increase(oncelog_cluster_resent_groups_total[1h]) > 0
         labels:

@@ -1,9 +1,9 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, files, losses, members, reading, schedule};
+use oncelog_sim::cluster::{answers, buckets, files, losses, members, reading, schedule};
 use oncelog_sim::known_bugs::{
-    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_CAPACITY, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS,
-    OF_CLUSTER_RUNS,
+    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES,
+    OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
 };
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
@@ -77,6 +77,11 @@ fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
 }
 
 #[test]
+fn a_bucket_that_is_replaced_for_a_while_costs_nothing() {
+    seeds(20).for_each(|seed| check(seed, violation_of(None, || buckets::run(seed))));
+}
+
+#[test]
 fn claims_and_checkpoints_come_in_time() {
     let (seeds, mut take_overs) = (seeds(10), 0);
     seeds.clone().for_each(|seed| check(seed, violation_of(None, || take_overs += schedule::run(seed))));
@@ -96,7 +101,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 6] = [
+    let plays: [(Bugs, Play, u64); 7] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -109,6 +114,7 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
         (&OF_CLUSTER_LOSSES, |_, bug| violation_of(bug, losses::run), 1),
+        (&OF_CLUSTER_BUCKETS, |seed, bug| violation_of(bug, || buckets::run(seed)), 100),
         (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(bug, || _ = members::run(seed)), 100),
     ];
     let mut unseen = Vec::new();

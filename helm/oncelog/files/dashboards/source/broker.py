@@ -656,7 +656,7 @@ BACK_ENDS = [
         at=steps((1, RED)),
         mappings=yes_or_no(yes=RED, no=GREEN),
         spark=False,
-        width=6,
+        width=4,
     ),
     stat(
         "Standby missing",
@@ -665,7 +665,7 @@ BACK_ENDS = [
         at=steps((1, RED)),
         mappings=yes_or_no(yes=RED, no=GREEN),
         spark=False,
-        width=6,
+        width=5,
     ),
     stat(
         "Checkpoint age",
@@ -674,7 +674,16 @@ BACK_ENDS = [
         unit="s",
         at=steps((4200, RED)),
         spark=False,
-        width=6,
+        width=5,
+    ),
+    stat(
+        "Checkpoint missing",
+        "Whether the bucket lacks the last checkpoint, as an empty mount point or an older copy does.",
+        "max(oncelog_cluster_checkpoint_missing{@})",
+        at=steps((1, RED)),
+        mappings=yes_or_no(yes=RED, no=GREEN),
+        spark=False,
+        width=5,
     ),
     stat(
         "Lost objects",
@@ -682,7 +691,7 @@ BACK_ENDS = [
         "sum(increase(oncelog_cluster_lost_pieces_total{@}[$__range]))",
         at=steps((1, RED)),
         spark=False,
-        width=6,
+        width=5,
         decimals=0,
     ),
     series(
