@@ -133,6 +133,10 @@ pub enum Bug {
     BucketTakenOnTrust,
     /// The bucket is checked before a checkpoint, but not after each upload.
     UploadNotWitnessed,
+    /// A new leader does not save the state before a deletion that the last one has stored.
+    DeletionLostInTakeOver,
+    /// A checkpoint is dropped although the state before a deletion builds on it.
+    BaseOfTailThinnedOut,
     /// A checkpoint halts the cluster over lost groups that its own leader can append again.
     HaltedBeforeRepair,
     /// A broker halts the cluster over lost groups that another one is appending again.
@@ -254,6 +258,12 @@ pub const OF_CLUSTER_LOSSES: [(Bug, &str); 3] = [
 /// The bugs that a bucket shows which is replaced for a while.
 pub const OF_CLUSTER_BUCKETS: [(Bug, &str); 2] =
     [(Bug::BucketTakenOnTrust, "bucket-taken-on-trust"), (Bug::UploadNotWitnessed, "upload-not-witnessed")];
+
+/// The bugs with which the state before a topic's deletion is lost.
+pub const OF_CLUSTER_DELETIONS: [(Bug, &str); 2] = [
+    (Bug::DeletionLostInTakeOver, "deletion-lost-in-take-over"),
+    (Bug::BaseOfTailThinnedOut, "base-of-tail-thinned-out"),
+];
 
 /// The bugs in how the members of a cluster work together.
 pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 5] = [

@@ -483,6 +483,45 @@ fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
 }
 
 #[test]
+fn the_state_before_a_deletion_is_restored_whole() {
+    for kind in ["the leader saves it", "the next leader saves it", "the restore saves it"] {
+        let clock = Clock::manual(1_000_000);
+        let rarely = |config: &mut Config| {
+            enable(config);
+            config.cluster.checkpoint_interval_ms = 3_600_000;
+        };
+        let mut broker = TestBroker::on(rarely, |parts| parts.clock = clock.clone());
+        let mut client = broker.connect();
+        let back_ends = broker.back_ends.clone();
+        assert_eq!(client.create_topic("t", 2), 0);
+        commit(&mut client, "only in the journal");
+        clock.advance(1_000);
+        back_ends.objects.set_away(kind != "the leader saves it");
+        assert_eq!(client.delete_topic("t"), 0);
+        let deleted_ms = clock.wall_ms();
+        assert_eq!(client.create_topic("t", 1), 0);
+        if kind != "the leader saves it" {
+            broker.crash();
+            back_ends.objects.set_away(false);
+        }
+        if kind == "the next leader saves it" {
+            broker.start_again(|_| {});
+        }
+        if kind != "the restore saves it" {
+            let has_tail = || back_ends.objects.with(|objects| objects.keys().any(|name| name.contains("/tails/")));
+            eventually("a tail", || has_tail().then_some(()));
+            broker.crash();
+            back_ends.journal.clear();
+        }
+        let dir = TempDir::new().unwrap();
+        let request = RestoreRequest { at_wall_ms: Some(deleted_ms), force: true, ..RestoreRequest::default() };
+        assert_eq!(restore(&back_ends.setup(&dir), request, &|_| {}).unwrap().wall_ms, deleted_ms, "{kind}");
+        broker.start_again(|_| {});
+        assert_eq!(counts(&mut broker.connect()), [1, 1], "{kind}");
+    }
+}
+
+#[test]
 #[expect(clippy::disallowed_methods, reason = "the file of another program")]
 fn another_programs_cache_is_left_alone() {
     let dir = TempDir::new().unwrap();

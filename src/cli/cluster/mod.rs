@@ -64,7 +64,7 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Restore {
-    /// Go back to the last checkpoint up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
+    /// Go back to the last saved state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,
     /// Go on although the newest checkpoint is less than two minutes old, or objects are missing

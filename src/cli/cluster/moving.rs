@@ -39,7 +39,7 @@ pub struct Export {
     /// The directory to write the backup to; it must be empty or not exist
     #[arg(value_name = "TARGET")]
     pub target: PathBuf,
-    /// Export the last checkpoint up to TIME, such as 2026-03-01T12:00:00Z, instead of the present
+    /// Export the last saved state up to TIME, such as 2026-03-01T12:00:00Z, instead of the present
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,
 }

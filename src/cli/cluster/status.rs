@@ -74,6 +74,8 @@ impl Member {
 struct Stored {
     /// The times of the retained checkpoints, oldest first.
     checkpoints_unix_ms: Vec<i64>,
+    /// For each checkpoint that deletions have followed, the time just before the last of them.
+    before_deletions_unix_ms: Vec<i64>,
     live_bytes: u64,
     stored_bytes: u64,
     missing_objects: usize,
@@ -85,12 +87,12 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     let (cluster_id, mut database) = noted(database, &mut problems).unzip();
     let folders = noted(back_ends.objects.folders(), &mut problems);
     let cluster_id = cluster_id.or_else(|| folders.as_ref()?.first().cloned());
-    let usage = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id).usage());
-    let usage = usage.and_then(|usage| noted(usage, &mut problems));
+    let own = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id));
+    let usage = own.as_ref().and_then(|own| noted(own.usage(), &mut problems));
     if usage.as_ref().zip(database.as_ref()).is_some_and(|(usage, database)| usage.lacks_checkpoint_of(database.last)) {
         problems.push(LACKS_CHECKPOINT.to_owned());
     }
-    let bucket = usage.map(stored);
+    let bucket = own.zip(usage).and_then(|(own, usage)| noted(stored(&own, usage), &mut problems));
     if database.is_none() && bucket.is_none() {
         return Err(problems.join("; "));
     }
@@ -131,9 +133,11 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
     Ok((identity.id, database))
 }
 
-fn stored(BucketUsage { checkpoints, live_bytes, stored_bytes, missing }: BucketUsage) -> Stored {
+fn stored(bucket: &Bucket, usage: BucketUsage) -> Result<Stored, Unavailable> {
+    let BucketUsage { checkpoints, live_bytes, stored_bytes, missing } = usage;
+    let before_deletions_unix_ms = bucket.times_before_deletions(&checkpoints)?;
     let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
-    Stored { checkpoints_unix_ms, live_bytes, stored_bytes, missing_objects: missing }
+    Ok(Stored { checkpoints_unix_ms, before_deletions_unix_ms, live_bytes, stored_bytes, missing_objects: missing })
 }
 
 impl Status {
@@ -150,12 +154,17 @@ impl Status {
             row("journal", format!("groups {first_group} to {last_group}, {}", size::decimal(*journal_bytes)));
             row("standby", if *has_synchronous_standby { "synchronous" } else { "none is synchronous" }.to_owned());
         }
-        if let Some(Stored { checkpoints_unix_ms: times, live_bytes, stored_bytes, .. }) = &self.bucket {
+        if let Some(Stored { checkpoints_unix_ms: times, before_deletions_unix_ms, live_bytes, stored_bytes, .. }) =
+            &self.bucket
+        {
             let span = times.first().zip(times.last()).map(|(first, last)| [*first, *last].map(timestamp));
             row(
                 "checkpoints",
                 span.map_or("none".to_owned(), |[first, last]| format!("{}, from {first} to {last}", times.len())),
             );
+            if let Some(last) = before_deletions_unix_ms.last() {
+                row("deletions", format!("the states before them are saved, the last as of {}", timestamp(*last)));
+            }
             row(
                 "bucket",
                 format!(

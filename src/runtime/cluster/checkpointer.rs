@@ -21,6 +21,8 @@ const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
 /// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
 const CHECK_MS: i64 = 60_000;
+/// Deletions within this time share an upload.
+const SAVE_MS: i64 = 1_000;
 const RETRY_MS: u64 = 1_000;
 const POLL_MS: u64 = 50;
 /// A reader can hold a table for a moment, so only this many failures in a row are reported.
@@ -47,6 +49,7 @@ pub struct Checkpointer {
     uncollected: Option<Finished>,
     collect_mono_ms: i64,
     check_mono_ms: i64,
+    save_mono_ms: i64,
 }
 
 impl Checkpointer {
@@ -66,6 +69,7 @@ impl Checkpointer {
             uncollected: None,
             collect_mono_ms: now.mono_ms,
             check_mono_ms: now.mono_ms,
+            save_mono_ms: now.mono_ms,
         }
     }
 
@@ -93,10 +97,27 @@ impl Checkpointer {
         mirror.missing_checkpoint().is_some()
     }
 
+    /// The next checkpoint would save them too, but the operator may want that state back sooner.
+    fn save_deletions(&mut self, now: Now) -> Result<(), StoreError> {
+        if now.mono_ms < self.save_mono_ms {
+            return Ok(());
+        }
+        match self.leadership.writer.save_deletions() {
+            Ok(false) => return Ok(()),
+            Ok(true) => {}
+            // The next checkpoint reports an error that lasts.
+            Err(StoreError::Busy(why)) => tracing::debug!(why, "the state before a deletion is saved later"),
+            Err(error) => return Err(error),
+        }
+        self.save_mono_ms = now.mono_ms + SAVE_MS;
+        Ok(())
+    }
+
     fn try_step(&mut self, now: Now) -> Result<u64, StoreError> {
         if self.is_checkpoint_missing(now) {
             return Ok(RETRY_MS);
         }
+        self.save_deletions(now)?;
         let writer = &self.leadership.writer;
         if let Some(running) = &mut self.running {
             let Some(finished) = running.step(writer)? else { return Ok(0) };

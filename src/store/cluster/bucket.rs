@@ -1,4 +1,5 @@
-//! The objects of one cluster: `ID/data/…` holds pieces, and `ID/checkpoints/…` manifests. No object ever changes.
+//! The objects of one cluster: `ID/data/…` holds pieces, `ID/checkpoints/…` manifests, and `ID/tails/…` the groups
+//! before a deletion. No object ever changes.
 
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use super::backend::{Objects, Position, Unavailable};
 use super::format::{ObjectName, Piece, Retained, is_damage, numbers};
 use super::manifest::Manifest;
 use super::spans::length;
+use super::tails::{TailName, reaches};
 use crate::store::StoreError;
 
 #[derive(Clone)]
@@ -151,6 +153,34 @@ impl Bucket {
 
     pub(super) fn delete_manifests(&self, positions: &[Position]) -> Result<(), Unavailable> {
         self.objects.delete(&positions.iter().map(|at| self.manifest_name(at)).collect::<Vec<String>>())
+    }
+
+    pub(super) fn tail_name(&self, name: &TailName) -> String {
+        format!("{}/tails/{name}", self.id)
+    }
+
+    /// Returns the objects of all tails in order, each with its size.
+    pub(super) fn tails(&self) -> Result<Vec<(TailName, u64)>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/tails", self.id))?;
+        Ok(listed.iter().filter_map(|object| Some((TailName::parse(&object.name)?, object.bytes))).collect())
+    }
+
+    /// Returns the time of the last state that each of these checkpoints' tails has, which is just before a deletion.
+    pub fn times_before_deletions(&self, checkpoints: &[Retained]) -> Result<Vec<i64>, Unavailable> {
+        let reaches = reaches(&self.tails()?);
+        Ok(checkpoints.iter().filter_map(|base| reaches.get(&base.at.number).copied()).collect())
+    }
+
+    pub(super) fn tail(&self, name: &TailName) -> Result<Option<Bytes>, Unavailable> {
+        self.objects.get(&self.tail_name(name), None)
+    }
+
+    pub(super) fn put_tail(&self, name: &TailName, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.tail_name(name), bytes)
+    }
+
+    pub(super) fn delete_tails(&self, names: &[TailName]) -> Result<(), Unavailable> {
+        self.objects.delete(&names.iter().map(|name| self.tail_name(name)).collect::<Vec<String>>())
     }
 
     /// Compares a manifest with the objects that are there.

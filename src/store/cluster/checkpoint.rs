@@ -5,7 +5,7 @@
 //! 2. **Upload** the held bytes, also those of files that were removed meanwhile, and send a `Stored` entry for each piece.
 //! 3. **Confirm** those entries, and only then upload the manifest. Every broker past them names the same objects, whether
 //!    it has started from this manifest or not. Garbage collection relies on that.
-//! 4. **Retain** it, by confirming the new list of checkpoints.
+//! 4. **Retain** it, by confirming the new list of checkpoints. The state before any deletion since the last one is saved by then.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -25,6 +25,7 @@ use super::mirror::{Mirror, State};
 use super::node::{INLINE_BYTES, read_held};
 use super::packing::{OBJECT_BYTES, into_objects, new_ranges, pack, sparse_objects};
 use super::spans::{Spans, length};
+use super::tails::reaches;
 use super::writer::Writer;
 use crate::engine::sort_by_key;
 use crate::known_bugs::{Bug, is_in};
@@ -92,28 +93,14 @@ impl Checkpoint {
         let manifests = writer.mirror.bucket.manifests()?;
         check_newest_manifest(writer, &manifests)?;
         check_last_checkpoint(&writer.mirror, &manifests)?;
-        let (mirror, wall_ms) = (&writer.mirror, writer.mirror.setup.timing.now().wall_ms);
         let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
-        let mut replica = mirror.replica.lock();
-        let mut state = mirror.state.lock();
-        state.queue.push(None);
-        let (commits, floor) = (state.take_unfolded(), writer.floor());
-        let (mut manifest, mut parts, small) = list_files(&state);
-        drop(state);
-        replica.apply(&commits)?;
-        replica.verify()?;
-        let meta = copy_meta(writer).map_err(unreadable)?;
-        drop(replica);
-        for (file, length, held) in small {
-            let mut bytes = Vec::new();
-            read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
-            manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
-        }
-        let moved = repacked(&mut manifest, &parts);
-        parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
-        // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
-        let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
-        objects.extend(into_objects(parts, |part| length(&part.range)).into_iter().rev());
+        let mut floor = ObjectName::default();
+        let mut wall_ms = 0;
+        let (manifest, objects) = cut(&writer.mirror, &mut |state| {
+            state.queue.push(None);
+            floor = writer.floor();
+            wall_ms = state.queue.time_of_next(writer.mirror.now().wall_ms);
+        })?;
         Ok(Self { manifest, floor, wall_ms, cut_before, objects })
     }
 
@@ -128,7 +115,9 @@ impl Checkpoint {
         }
         let next = self.objects.split_off(self.objects.len().saturating_sub(UPLOADS));
         let mut outcome = Ok(None);
-        for (uploaded, parts) in parallel::map(next, |parts| (upload(writer, &parts), parts)) {
+        // No cut can come before the pieces are recorded, so a name need not stay open.
+        let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().1, &parts), parts);
+        for (uploaded, parts) in parallel::map(next, upload_one) {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,
                 Err(error) => {
@@ -176,8 +165,10 @@ impl Checkpoint {
         }
         let (mirror, at) = (&writer.mirror, writer.last_cut());
         if self.manifest.checkpoints.last().is_none_or(|last| last.at != at) {
+            writer.save_deletions()?;
+            let tails = reaches(&mirror.bucket.tails()?);
             self.manifest.checkpoints.push(Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false });
-            retain(&mut self.manifest.checkpoints, mirror.setup.limits.history_ms);
+            retain(&mut self.manifest.checkpoints, mirror.setup.limits.history_ms, &tails);
         }
         mirror.witnessed(&|| mirror.bucket.put_manifest(at, &self.manifest))?;
         let checkpoints = self.manifest.checkpoints.clone();
@@ -186,6 +177,44 @@ impl Checkpoint {
         writer.confirm()?;
         Ok(Finished { at, checkpoints, live_bytes: self.manifest.pieces().map(|span| length(&span.range)).sum() })
     }
+}
+
+/// Returns the manifest without the new pieces, and the contents of their objects, the first one last. `at_cut` runs under
+/// the lock of the state.
+fn cut(mirror: &Mirror, at_cut: &mut dyn FnMut(&mut State)) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
+    let mut replica = mirror.replica.lock();
+    let mut state = mirror.state.lock();
+    at_cut(&mut state);
+    let commits = state.take_unfolded();
+    let (mut manifest, mut parts, small) = list_files(&state);
+    drop(state);
+    replica.apply(&commits)?;
+    replica.verify()?;
+    let meta = copy_meta(mirror).map_err(unreadable)?;
+    drop(replica);
+    for (file, length, held) in small {
+        let mut bytes = Vec::new();
+        read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
+        manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
+    }
+    let moved = repacked(&mut manifest, &parts);
+    parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
+    // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
+    let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
+    objects.extend(into_objects(parts, |part| length(&part.range)).into_iter().rev());
+    Ok((manifest, objects))
+}
+
+/// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
+pub(super) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
+    let (mut manifest, objects) = cut(mirror, &mut |_| {})?;
+    for (counter, parts) in (first.counter..).zip(objects.iter().rev()) {
+        for (file, piece) in upload(mirror, ObjectName { counter, ..first }, parts)? {
+            let listed = file.and_then(|file| manifest.files.get_mut(file));
+            listed.map_or(&mut manifest.meta, |file| Arc::make_mut(&mut file.pieces)).put(piece.range(), piece);
+        }
+    }
+    Ok(manifest)
 }
 
 /// A manifest that this journal does not lead to means that the database went back, or that a copy of it uses this bucket.
@@ -245,8 +274,8 @@ fn list_files(state: &State) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
 }
 
 /// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded.
-fn copy_meta(writer: &Writer) -> io::Result<Vec<Part>> {
-    let cache = &writer.mirror.cache;
+fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
+    let cache = &mirror.cache;
     let file = cache.disk.open(Path::new(META)).map_err(|error| cache.failed(error))?;
     let size = file.size().map_err(|error| cache.failed(error))?;
     let step = if IS_SMALL { 20 * OBJECT_BYTES } else { OBJECT_BYTES };
@@ -284,8 +313,8 @@ fn repacked(manifest: &mut Manifest, new: &[Part]) -> Vec<Part> {
 }
 
 /// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
-fn upload(writer: &Writer, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
-    let bucket = &writer.mirror.bucket;
+fn upload(mirror: &Mirror, name: ObjectName, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+    let bucket = &mirror.bucket;
     let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
     let (mut source, mut included): (Option<(ObjectName, Option<Bytes>)>, Vec<&Part>) = (None, Vec::new());
     for part in parts {
@@ -307,11 +336,9 @@ fn upload(writer: &Writer, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>
         included.push(part);
     }
     drop(source);
-    // No cut can come before the pieces are recorded, so the name need not stay open.
-    let name = writer.open_name().1;
     let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
     if !included.is_empty() {
-        writer.mirror.upload(&name, &bytes.into())?;
+        mirror.upload(&name, &bytes.into())?;
     }
     Ok(included.iter().map(|part| part.file).zip(pieces).collect())
 }

@@ -33,7 +33,7 @@ pub struct Exported {
     pub paths: Vec<String>,
 }
 
-/// Writes all that was acknowledged before the call into the empty directory `to`, or else the last checkpoint up to
+/// Writes all that was acknowledged before the call into the empty directory `to`, or else the last saved state up to
 /// `at_wall_ms`, for which the bucket alone is enough. It fails if an object is gone.
 pub fn export(
     setup: &Setup,
@@ -83,7 +83,7 @@ fn at_checkpoint(setup: &Setup, at_wall_ms: Option<i64>) -> Result<(Arc<Mirror>,
     let [id] = folders.as_slice() else { return refused("the prefix in cluster.bucket is not that of one cluster") };
     let bucket = Bucket::new(Arc::clone(&setup.objects), id);
     let choice = choose(&bucket, RestoreRequest { at_wall_ms, force: true, ..RestoreRequest::default() })?;
-    Ok((Arc::new(Mirror::load(setup.clone(), bucket, Some(choice.manifest))?), choice.chosen.wall_ms))
+    Ok((Arc::new(choice.moment.load(setup, &bucket, choice.manifest)?), choice.moment.wall_ms))
 }
 
 /// A follower's repair would write to the database, so the first error ends this.

@@ -12,10 +12,11 @@ use super::format::{Entry, Group, LEADER, check_format, is_damage};
 use super::manifest::Manifest;
 use super::members::{Condition, announce, halted_advice};
 use super::mirror::Mirror;
+use super::tails::Deletion;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::meta::{CatalogChange, ClientRules, Replica, catalog_change, changes_rules};
+use crate::store::meta::{CatalogChange, ClientRules, Replica, catalog_change, changes_rules, deletes_topic};
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
@@ -208,6 +209,9 @@ impl Follower {
             self.has_new_rules |= group.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
             let commits =
                 group.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
+            if commits.clone().any(|rows| deletes_topic(rows)) && !is_in(Bug::DeletionLostInTakeOver) {
+                self.mirror.state.lock().last_deletion = Some(Deletion { group: at.number, wall_ms: group.wall_ms });
+            }
             self.catalog_change = commits.map(|rows| catalog_change(rows)).fold(self.catalog_change, Ord::max);
             self.chain.confirmed = self.chain.confirmed.max(at);
         }

@@ -5,6 +5,7 @@
 
 use super::checkpoint::Finished;
 use super::format::{ObjectName, Retained};
+use super::tails::{Reaches, TailName};
 use super::writer::Writer;
 use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
@@ -15,6 +16,8 @@ const PERIOD_MS: i64 = 600_000;
 /// The time between two checkpoints counts as no more than this, or half of the history. Otherwise a weekend without
 /// brokers, or one jump of the clock, would end the whole history. A running cluster takes a checkpoint at least hourly.
 const LONGEST_STEP_MS: i64 = 7_200_000;
+/// At most this many checkpoints are retained for their tails, each of which can be as large as the journal.
+pub(super) const MAX_TAILS: usize = 200;
 /// A history with which no checkpoint is dropped.
 pub(super) const KEEP_ALL: i64 = i64::MAX;
 
@@ -26,8 +29,8 @@ pub struct Collected {
 }
 
 /// Thins out a list that ends with the newest checkpoint. The newest two stay, and a root until all before it have left.
-/// The state that a restore has replaced stays for the whole history.
-pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64) {
+/// The state that a restore has replaced stays for the whole history, and so does that before a deletion.
+pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches) {
     if history_ms == KEEP_ALL {
         return;
     }
@@ -37,12 +40,19 @@ pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64) {
         age_ms = age_ms.saturating_add(next.wall_ms.saturating_sub(checkpoint.wall_ms).clamp(0, longest_ms));
         *own_ms = age_ms;
     }
+    let has_young_tail = |(checkpoint, age_ms): &(&Retained, &i64)| {
+        let length_ms = |reach: &i64| reach.saturating_sub(checkpoint.wall_ms).clamp(0, longest_ms);
+        tails.get(&checkpoint.at.number).is_some_and(|reach| **age_ms - length_ms(reach) <= history_ms)
+    };
+    let young = list.iter().zip(&ages_ms).rev().filter(has_young_tail);
+    let bases: SortedSet<i64> = young.take(MAX_TAILS).map(|(checkpoint, _)| checkpoint.at.number).collect();
     let (mut kept, mut last_period) = (Vec::new(), None);
     for (index, (checkpoint, age_ms)) in list.iter().zip(ages_ms).enumerate() {
         let (period, is_replaced) =
             (checkpoint.wall_ms.div_euclid(PERIOD_MS), list.get(index + 1).is_some_and(|next| next.is_root));
         let is_history = age_ms <= history_ms && (age_ms <= PERIOD_MS || last_period != Some(period) || is_replaced);
-        if index + 2 >= list.len() || is_history || checkpoint.is_root && last_period.is_some() {
+        let is_base = bases.contains(&checkpoint.at.number) && !is_in(Bug::BaseOfTailThinnedOut);
+        if index + 2 >= list.len() || is_history || is_base || checkpoint.is_root && last_period.is_some() {
             kept.push(*checkpoint);
             last_period = Some(period);
         }
@@ -66,14 +76,19 @@ impl Finished {
         if !manifests.contains(&self.at) && !is_in(Bug::BucketTakenOnTrust) {
             return Err(StoreError::Busy(format!("the bucket does not list checkpoint {}", self.at.number)));
         }
-        manifests.retain(|at| at.number < self.at.number && !retained.contains(&at.number));
+        let is_dropped = |number: i64| number < self.at.number && !retained.contains(&number);
+        manifests.retain(|at| is_dropped(at.number));
         // The manifests go first, so that every one that is there has its objects.
         bucket.delete_manifests(&manifests)?;
+        let (old_tails, tails): (Vec<_>, Vec<_>) =
+            bucket.tails()?.into_iter().partition(|(name, _)| is_dropped(name.base));
+        bucket.delete_tails(&old_tails.iter().map(|(name, _)| *name).collect::<Vec<TailName>>())?;
         let is_garbage = |(name, _): &(ObjectName, u64)| {
             (*name < oldest.floor || is_in(Bug::CollectedAboveFloor)) && !named.contains(name)
         };
         let (garbage, kept): (Vec<_>, Vec<_>) = bucket.data()?.into_iter().partition(is_garbage);
         bucket.delete_data(&garbage.iter().map(|(name, _)| *name).collect::<Vec<ObjectName>>())?;
-        Ok(Collected { deleted_objects: garbage.len(), stored_bytes: kept.iter().map(|(_, bytes)| bytes).sum() })
+        let stored_bytes = kept.iter().map(|(_, bytes)| bytes).chain(tails.iter().map(|(_, bytes)| bytes)).sum();
+        Ok(Collected { deleted_objects: garbage.len() + old_tails.len(), stored_bytes })
     }
 }

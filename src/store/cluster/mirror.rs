@@ -14,6 +14,7 @@ use super::directory::Directory;
 use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
+use super::tails::Deletion;
 use super::view::is_segment;
 use super::witness::Witness;
 use super::writer::Queue;
@@ -50,6 +51,8 @@ pub(super) struct State {
     unfolded: Vec<Vec<u8>>,
     pub(super) unfolded_bytes: usize,
     pub(super) checkpoints: Vec<Retained>,
+    /// The newest one that this broker has applied or formed.
+    pub(super) last_deletion: Option<Deletion>,
     /// The leader's entries that are in no group yet. They are queued under the same lock as they are applied.
     pub(super) queue: Queue,
 }

@@ -16,6 +16,7 @@
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
 //! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
+//! | `tails` | Keeping the state before a topic's deletion, and going back to it |
 //! | `adopt`, `export` | Moving a single node's files in and out |
 //!
 //! Nothing here starts a thread, except for parallel transfers. `runtime/cluster` says when each step is due.
@@ -45,6 +46,7 @@ mod reading;
 mod restore;
 mod rows;
 mod spans;
+mod tails;
 mod view;
 mod warming;
 mod witness;

@@ -13,6 +13,7 @@ use super::format::{ObjectName, Retained, is_damage};
 use super::garbage::KEEP_ALL;
 use super::manifest::Manifest;
 use super::members::{DRAFT, LEFT, halted_advice};
+use super::tails::Moment;
 use super::{FIRST_RETRY_MS, Limits, Progress, Setup};
 use crate::store::StoreError;
 
@@ -87,19 +88,20 @@ pub fn restore(
             Err(error) => return refused(format!("{error}: add --force to give up what no checkpoint has")),
         }
     }
-    let Choice { mut checkpoints, highest, newest, chosen, mut manifest, usage } = choice;
+    let Choice { mut checkpoints, highest, newest, chosen, moment, manifest, usage } = choice;
     let highest = bucket.data()?.last().map_or(0, |(name, _)| name.claim).max(highest.number).max(last.unwrap_or(0));
     let at = Position { number: highest.saturating_add(LEAP), writer: setup.writer, lap: 0 };
     let (wall_ms, floor) =
         (setup.timing.now().wall_ms.max(newest.wall_ms + 1), ObjectName { claim: at.number, ..ObjectName::default() });
     checkpoints.push(Retained { at, wall_ms, floor, is_root: true });
+    let mut manifest = moment.manifest(setup, &bucket, manifest, at.number - 1)?;
     manifest.checkpoints = checkpoints;
     progress(Progress::Stage("writing the new journal"));
     bucket.put_manifest(at, &manifest)?;
     journal.recreate(bucket.id(), &first_row(at, wall_ms))?;
     Ok(Restored {
         cluster_id: bucket.id().to_owned(),
-        wall_ms: chosen.wall_ms,
+        wall_ms: moment.wall_ms,
         has_journal: is_continued && chosen == newest,
         undo_wall_ms: (chosen != newest).then_some(newest.wall_ms),
         live_bytes: usage.live_bytes,
@@ -133,7 +135,8 @@ pub(super) struct Choice {
     /// The position of the newest manifest, and the newest checkpoint from which a broker can start.
     highest: Position,
     newest: Retained,
-    pub(super) chosen: Retained,
+    chosen: Retained,
+    pub(super) moment: Moment,
     pub(super) manifest: Manifest,
     usage: BucketUsage,
 }
@@ -160,10 +163,10 @@ pub(super) fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice,
     let Some((&highest, &newest)) = positions.last().zip(checkpoints.last()) else {
         return refused("the bucket has no checkpoint");
     };
-    let is_chosen = |checkpoint: &&Retained| request.at_wall_ms.is_none_or(|at| checkpoint.wall_ms <= at);
-    let Some(chosen) = checkpoints.iter().rfind(is_chosen).copied() else {
+    let Some(moment) = Moment::find(bucket, &checkpoints, request.at_wall_ms)? else {
         return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
     };
+    let chosen = moment.base;
     let manifest = match bucket.manifest(chosen.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
         Err(error) if is_damage(&error) => return refused(format!("{error}: choose another time")),
         manifest => manifest?,
@@ -175,7 +178,7 @@ pub(super) fn choose(bucket: &Bucket, request: RestoreRequest) -> Result<Choice,
             usage.missing
         ));
     }
-    Ok(Choice { checkpoints, highest, newest, chosen, manifest, usage })
+    Ok(Choice { checkpoints, highest, newest, chosen, moment, manifest, usage })
 }
 
 /// Without the journal, all that is newer than the checkpoint is given up.

@@ -9,7 +9,7 @@ use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
 use crate::store::StoreError;
-use crate::store::meta::{CoordinatorStore, Startup, changes_rules, encode_commit};
+use crate::store::meta::{CoordinatorStore, Startup, changes_rules, deletes_topic, encode_commit};
 
 /// Commits are refused while this much waits for the database, or for the replica.
 const MAX_WAITING_BYTES: usize = if IS_SMALL { 1 << 20 } else { 16 << 20 };
@@ -17,12 +17,14 @@ const MAX_WAITING_BYTES: usize = if IS_SMALL { 1 << 20 } else { 16 << 20 };
 pub struct ClusterRows {
     writer: Arc<Writer>,
     written: u64,
+    before_deletion_wall_ms: Option<i64>,
 }
 
 impl ClusterRows {
     /// Reads all rows, and sends the commit that begins this leader's incarnation.
     pub fn open(writer: &Arc<Writer>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
-        let (mirror, store) = (&writer.mirror, Self { writer: Arc::clone(writer), written: 0 });
+        let mirror = &writer.mirror;
+        let mut store = Self { writer: Arc::clone(writer), written: 0, before_deletion_wall_ms: None };
         let wall_ms = mirror.setup.timing.now().wall_ms;
         let Startup { rows, starts, commit } =
             mirror.with_replica(|replica| replica.startup(mirror.cluster_id(), wall_ms))?;
@@ -30,13 +32,17 @@ impl ClusterRows {
         Ok((store, rows, starts))
     }
 
-    fn send(&self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
+    fn send(&mut self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
+        let is_deletion = deletes_topic(&commit);
         let mut state = self.writer.mirror.state.lock();
         if state.queue.bytes.max(state.unfolded_bytes) > MAX_WAITING_BYTES {
             return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
         }
         state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;
         has_rules.then(|| state.queue.mark_rules());
+        if is_deletion {
+            self.before_deletion_wall_ms = Some(state.queue.mark_deletion(self.writer.mirror.now().wall_ms));
+        }
         Ok(())
     }
 }
@@ -52,6 +58,10 @@ impl CoordinatorStore for ClusterRows {
 
     fn checkpoint_if_due(&mut self, _idle: bool) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    fn before_deletion_wall_ms(&self) -> Option<i64> {
+        self.before_deletion_wall_ms
     }
 
     fn written(&self) -> u64 {

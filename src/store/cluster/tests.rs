@@ -7,11 +7,12 @@ use bytes::Bytes;
 use super::backend::{Position, Row};
 use super::cache::Local;
 use super::format::{Entry, Group, ObjectName, Piece, Retained, seal};
-use super::garbage::retain;
+use super::garbage::{MAX_TAILS, retain};
 use super::manifest::{ListedFile, Manifest};
 use super::node::Content;
 use super::packing::{new_ranges, pack, sparse_objects};
 use super::spans::Spans;
+use super::tails::Reaches;
 use crate::engine::fields::Writer;
 
 const AT: Position = Position { number: 7, writer: 8, lap: 9 };
@@ -172,7 +173,24 @@ fn checkpoints_thin_out_with_age() {
         let of =
             |list: &[i64]| list.iter().map(|minute| retained(minute.abs() * 60_000, *minute < 0)).collect::<Vec<_>>();
         let mut kept = of(list);
-        retain(&mut kept, history * 60_000);
+        retain(&mut kept, history * 60_000, &Reaches::new());
         assert_eq!(kept, of(expected), "{list:?}");
     }
+}
+
+/// The times are minutes, and a checkpoint's time is its number too.
+#[test]
+fn the_base_of_a_tail_stays_while_its_deletion_is_within_the_history() {
+    let thinned = |history: i64, list: &[i64], tails: &[(i64, i64)]| {
+        let at = |minute: &i64| Retained { at: Position { number: *minute, ..AT }, ..retained(minute * 60_000, false) };
+        let mut kept = list.iter().map(at).collect();
+        retain(&mut kept, history * 60_000, &tails.iter().map(|(base, minute)| (*base, minute * 60_000)).collect());
+        kept.iter().map(|checkpoint| checkpoint.at.number).collect::<Vec<i64>>()
+    };
+    assert_eq!(thinned(60, &[1, 2, 3, 4, 39, 40], &[(3, 3)]), [1, 3, 39, 40]);
+    assert_eq!(thinned(20, &[15, 24, 32, 39, 40], &[(15, 20)]), [15, 24, 32, 39, 40]);
+    assert_eq!(thinned(20, &[15, 24, 32, 39, 40], &[(15, 19)]), [24, 32, 39, 40]);
+    let all: Vec<i64> = (0..1_000).collect();
+    let kept = thinned(1_440, &all, &all.iter().map(|minute| (*minute, *minute)).collect::<Vec<_>>());
+    assert_eq!(kept.len(), MAX_TAILS + (all.len() - MAX_TAILS) / 10);
 }

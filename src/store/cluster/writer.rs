@@ -15,6 +15,7 @@ use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
 use super::members::{Condition, Description, announce, halted_advice};
 use super::mirror::{Mirror, State};
+use super::tails::{Deletion, Saved};
 use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
@@ -41,6 +42,29 @@ pub(super) struct Queue {
     changes: u64,
     /// The value of `pushed` after each waiting commit that changes ACLs or credentials.
     rules: VecDeque<u64>,
+    /// The waiting commits that delete a topic.
+    deletions: VecDeque<QueuedDeletion>,
+    /// The times of the last deletion that was queued, and of the last that is in a group.
+    queued_deletion_ms: Option<i64>,
+    formed_deletion_ms: Option<i64>,
+}
+
+struct QueuedDeletion {
+    /// How many entries were queued before it.
+    index: u64,
+    wall_ms: i64,
+}
+
+/// The entries of a group.
+#[derive(Default)]
+struct Taken {
+    entries: Vec<Entry>,
+    begins_with_deletion: bool,
+    ends_at_cut: bool,
+}
+
+fn later_than(deletion_ms: Option<i64>, wall_ms: i64) -> i64 {
+    deletion_ms.map_or(wall_ms, |deletion_ms| wall_ms.max(deletion_ms + 1))
 }
 
 impl Queue {
@@ -59,17 +83,52 @@ impl Queue {
         self.rules.push_back(self.pushed);
     }
 
-    /// Returns the entries of the next group, and whether it ends at a cut.
-    fn take(&mut self) -> (Vec<Entry>, bool) {
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        while let Some(next) =
-            self.entries.pop_front_if(|next| bytes == 0 || bytes + next.as_ref().map_or(0, Entry::size) <= GROUP_BYTES)
-        {
-            let Some(entry) = next else { return (entries, true) };
-            (bytes, self.bytes) = (bytes + entry.size(), self.bytes - entry.size());
-            entries.push(entry);
+    /// Marks the last entry as a topic's deletion, and returns its time. All groups and cuts before it have this time at
+    /// most, and all others a later one.
+    pub(super) fn mark_deletion(&mut self, now_ms: i64) -> i64 {
+        let wall_ms = self.time_of_next(now_ms);
+        self.deletions.push_back(QueuedDeletion { index: self.pushed - 1, wall_ms });
+        self.queued_deletion_ms = Some(wall_ms);
+        wall_ms
+    }
+
+    /// The time of a cut or a deletion that is queued now.
+    pub(super) fn time_of_next(&self, now_ms: i64) -> i64 {
+        later_than(self.queued_deletion_ms, now_ms)
+    }
+
+    /// The time of the group that was just taken.
+    fn time_of_taken(&self, now_ms: i64) -> i64 {
+        let wall_ms = later_than(self.formed_deletion_ms, now_ms);
+        self.deletions.front().map_or(wall_ms, |next| wall_ms.min(next.wall_ms))
+    }
+
+    /// How many entries have left the queue.
+    fn taken(&self) -> u64 {
+        self.pushed - self.entries.len() as u64
+    }
+
+    fn is_at_deletion(&self) -> bool {
+        self.deletions.front().is_some_and(|next| next.index == self.taken())
+    }
+
+    fn take(&mut self) -> Taken {
+        let mut taken = Taken { begins_with_deletion: self.is_at_deletion(), ..Taken::default() };
+        if taken.begins_with_deletion {
+            self.formed_deletion_ms = self.deletions.pop_front().map(|deletion| deletion.wall_ms);
         }
-        (entries, false)
+        let mut bytes = 0;
+        while !self.is_at_deletion()
+            && let Some(next) = self
+                .entries
+                .pop_front_if(|next| bytes == 0 || bytes + next.as_ref().map_or(0, Entry::size) <= GROUP_BYTES)
+        {
+            let Some(entry) = next else { return Taken { ends_at_cut: true, ..taken } };
+            bytes += entry.size();
+            self.bytes -= entry.size();
+            taken.entries.push(entry);
+        }
+        taken
     }
 }
 
@@ -91,6 +150,8 @@ pub struct Writer {
     pub(super) control: Mutex<Box<dyn SharedJournal>>,
     names: Arc<Mutex<Names>>,
     pub(super) meter: Mutex<Meter>,
+    /// Held while a tail is saved, before all other locks.
+    pub(super) saved_tail: Mutex<Saved>,
     confirmed: AtomicI64,
     /// The newest confirmed group that has entries.
     filled_group: AtomicI64,
@@ -155,6 +216,7 @@ impl Writer {
             control: Mutex::new((setup.connect)()),
             names: Arc::new(Mutex::new(names)),
             meter: Mutex::default(),
+            saved_tail: Mutex::default(),
             filled_group: AtomicI64::new(0),
             confirmed: AtomicI64::new(at.number),
             rules_group: AtomicI64::new(at.number),
@@ -247,23 +309,28 @@ impl Writer {
         let (setup, end) = (&self.mirror.setup, appender.chain.end());
         let mut state = self.mirror.state.lock();
         let queue = &mut state.queue;
-        let (entries, is_cut) = if appender.failures == 0 { queue.take() } else { (Vec::new(), false) };
+        let Taken { entries, begins_with_deletion, ends_at_cut } =
+            if appender.failures == 0 { queue.take() } else { Taken::default() };
         if is_in(Bug::RetriedGroupGrows) && appender.failures > 0 {
             // These entries were added to the retried group, but the journal has its first version.
             drop(queue.take());
         }
         queue.groups += 1;
-        appender.formed = (queue.pushed - queue.entries.len() as u64, queue.groups);
+        appender.formed = (queue.taken(), queue.groups);
         while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.0).is_some() {
             self.rules_group.store(end.number + 1, Ordering::Relaxed);
+        }
+        let wall_ms = queue.time_of_taken(setup.timing.now().wall_ms);
+        if begins_with_deletion {
+            state.last_deletion = Some(Deletion { group: end.number + 1, wall_ms });
         }
         drop(state);
         let raises = appender.trimmed.take() == Some((end.lap, appender.resyncs));
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap + i64::from(raises) };
-        if is_cut {
+        if ends_at_cut {
             appender.last_cut = at;
         }
-        let (wall_ms, confirmed) = (setup.timing.now().wall_ms, appender.chain.confirmed.number);
+        let confirmed = appender.chain.confirmed.number;
         let group = Group { format: appender.format, predecessor: end.writer, wall_ms, confirmed, entries };
         appender.format = group.claimed_format().unwrap_or(appender.format);
         group.encode(at)

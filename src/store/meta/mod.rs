@@ -27,7 +27,7 @@ pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
-pub use redo::{CatalogChange, catalog_change, changes_rules};
+pub use redo::{CatalogChange, catalog_change, changes_rules, deletes_topic};
 pub use replica::{ClientRules, Replica, Startup, encode_commit};
 
 use std::path::Path;
@@ -79,6 +79,11 @@ pub trait CoordinatorStore: Send {
 
     /// Takes the last commit, encoded for the journal. `None` means that the write-ahead log itself must be flushed.
     fn take_redo(&mut self) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// If the store keeps the state before a topic's deletion, returns the time that selects it for the last such commit.
+    fn before_deletion_wall_ms(&self) -> Option<i64> {
         None
     }
 

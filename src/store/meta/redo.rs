@@ -225,6 +225,11 @@ pub fn changes_rules(commit: &[u8]) -> bool {
     std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.number > Statement::DropGroupConfigs as u8)
 }
 
+pub fn deletes_topic(commit: &[u8]) -> bool {
+    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.is(Statement::DropTopic))
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CatalogChange {
     None,

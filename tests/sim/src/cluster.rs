@@ -8,6 +8,7 @@
 pub mod answers;
 pub mod buckets;
 mod copies;
+pub mod deletions;
 pub mod files;
 pub mod losses;
 pub mod members;

@@ -1,9 +1,9 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, buckets, files, losses, members, reading, schedule};
+use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule};
 use oncelog_sim::known_bugs::{
-    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_FILES, OF_CLUSTER_LOSSES,
-    OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
+    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS, OF_CLUSTER_FILES,
+    OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
 };
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
@@ -82,6 +82,15 @@ fn a_bucket_that_is_replaced_for_a_while_costs_nothing() {
 }
 
 #[test]
+fn the_state_before_each_deletion_can_be_had_back() {
+    let seeds = seeds(10);
+    let mut undone = 0;
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || undone += deletions::run(seed))));
+    say(&format!("cluster deletions, seeds {seeds:?}: {undone} undone"));
+    assert!(seeds.count() < 10 || undone > 0);
+}
+
+#[test]
 fn claims_and_checkpoints_come_in_time() {
     let (seeds, mut take_overs) = (seeds(10), 0);
     seeds.clone().for_each(|seed| check(seed, violation_of(None, || take_overs += schedule::run(seed))));
@@ -101,7 +110,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 7] = [
+    let plays: [(Bugs, Play, u64); 8] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -115,6 +124,7 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
         (&OF_CLUSTER_LOSSES, |_, bug| violation_of(bug, losses::run), 1),
         (&OF_CLUSTER_BUCKETS, |seed, bug| violation_of(bug, || buckets::run(seed)), 100),
+        (&OF_CLUSTER_DELETIONS, |seed, bug| violation_of(bug, || _ = deletions::run(seed)), 100),
         (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(bug, || _ = members::run(seed)), 100),
     ];
     let mut unseen = Vec::new();
