@@ -50,7 +50,7 @@ pub(super) async fn create(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut results: Vec<Result<(), EntryError>> = request.creations.iter().map(read).collect();
     if !acls.is_empty() {
         let valid = results.iter_mut().filter(|result| result.is_ok());
-        match ctx.broker.create_acls(call.peer.principal(), acls).await {
+        match ctx.broker.create_acls(&call.author(), acls).await {
             Ok(created) => valid.zip(created).for_each(|(result, created)| *result = created.map_err(explained)),
             Err(refusal) => valid.for_each(|result| *result = Err(not_stored(refusal))),
         }
@@ -74,7 +74,7 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut results: Vec<Result<Vec<Acl>, EntryError>> = request.filters.iter().map(read).collect();
     if !filters.is_empty() {
         let valid = results.iter_mut().filter(|result| result.is_ok());
-        match ctx.broker.delete_acls(call.peer.principal(), filters).await {
+        match ctx.broker.delete_acls(&call.author(), filters).await {
             Ok(matched) => valid.zip(matched).for_each(|(result, acls)| *result = Ok(acls)),
             Err(refusal) => valid.for_each(|result| *result = Err(not_stored(refusal))),
         }

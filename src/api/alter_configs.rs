@@ -48,7 +48,11 @@ pub(super) async fn change(ctx: &Ctx, call: &Call, changes: Vec<ChangeConfigs>, 
     let allowed: Vec<_> =
         changes.into_iter().zip(&verdicts).filter_map(|(one, verdict)| verdict.is_ok().then_some(one)).collect();
     let count = allowed.len();
-    let changed = if count == 0 { Ok(Vec::new()) } else { ctx.broker.change_configs(allowed, validate_only).await };
+    let changed = if count == 0 {
+        Ok(Vec::new())
+    } else {
+        ctx.broker.change_configs(Some(&call.author()), allowed, validate_only).await
+    };
     let mut changed = changed.unwrap_or_else(|_stopping| vec![Err(unavailable(ctx)); count]).into_iter();
     let mut codes = Codes::new(ctx, call);
     let outcome = |verdict| {

@@ -44,7 +44,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     use alter_client_quotas_response::{EntityData, EntryData};
     let request: AlterClientQuotasRequest = call.decode()?;
     let changes = request.entries.iter().map(to_change).collect();
-    let results = ctx.broker.alter_quotas(call.peer.principal(), changes, request.validate_only).await;
+    let results = ctx.broker.alter_quotas(&call.author(), changes, request.validate_only).await;
     let results = results.unwrap_or_else(|refusal| {
         let message = if refusal == Refusal::KafkaStorageError {
             "The disk is full, so the quota cannot be stored."

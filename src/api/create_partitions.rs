@@ -21,8 +21,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let (requested, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
     let specs: Vec<GrowTopic> = requested.iter().map(spec).collect();
-    let grown =
-        if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.grow_topics(specs, request.validate_only).await };
+    let grown = if specs.is_empty() {
+        Ok(Vec::new())
+    } else {
+        ctx.broker.grow_topics(Some(&call.author()), specs, request.validate_only).await
+    };
     let grown: Vec<_> = match grown {
         Ok(grown) => grown.into_iter().map(|(name, result)| (name, result.map_err(reason))).collect(),
         Err(refusal) => requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable(refusal)))).collect(),

@@ -26,7 +26,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
     let specs: Vec<CreateTopic> = requested.iter().map(|topic| spec(topic, request.validate_only)).collect();
     let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { SortedMap::new() };
-    let results = if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(specs).await };
+    let results =
+        if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(Some(&call.author()), specs).await };
     let results = match results {
         Ok(results) => results,
         Err(_stopping) => requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable()))).collect(),

@@ -16,6 +16,7 @@ use super::traces::{Trace, TraceFact};
 use crate::config::{Config, ListenerName};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::{Refusal, SortedSet, TransactionalId};
+use crate::runtime::audit::Author;
 use crate::runtime::broker::Broker;
 use crate::runtime::log_reads::Reserved;
 use crate::wire::fields::USUAL_RESPONSE_BYTES;
@@ -107,6 +108,16 @@ impl Call {
         let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
         let first = self.peer.state.txn_client.get_or_init(new);
         Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
+    }
+
+    pub(super) fn author(&self) -> Author {
+        Author::new(self.peer.principal.clone(), self.peer.address)
+    }
+
+    /// From now on, this client's commits are those of a consumer.
+    pub(super) fn count_as_consumer(&self, ctx: &Ctx) {
+        let add = || ctx.broker.consumers().add(self.peer.address.ip(), self.client_id.as_deref());
+        self.peer.state.consumer.get_or_init(add);
     }
 
     pub(super) fn transactional_id(&self, name: &str) -> TransactionalId {

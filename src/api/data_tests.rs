@@ -49,7 +49,7 @@ impl Bench {
         let parts = Dependencies::real(&config);
         let running = start(config.clone(), parts).await.unwrap();
         let topic = CreateTopic { partitions: Some(2), ..CreateTopic::by_defaults("t") };
-        running.broker.create_topics(vec![topic]).await.unwrap();
+        running.broker.create_topics(None, vec![topic]).await.unwrap();
         let ctx = Ctx { broker: Arc::clone(&running.broker), config: Arc::new(config), advertised: Vec::new() };
         let peer = Peer {
             state: Arc::default(),

@@ -15,7 +15,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteGroupsRequest = call.decode()?;
     let (names, denied) = split(distinct(request.groups_names), |name| call.rights(ctx).group(Operation::Delete, name));
     let ids: Vec<GroupId> = names.iter().map(|name| GroupId::from(name.as_str())).collect();
-    let deleted = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.delete_groups(ids).await };
+    let deleted = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.delete_groups(&call.author(), ids).await };
     let deleted = deleted.unwrap_or_else(|refusal| vec![Err(refusal); names.len()]);
     let denied = denied.into_iter().map(|(name, refusal)| (name, Err(refusal)));
     let mut codes = Codes::new(ctx, call);

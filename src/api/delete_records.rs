@@ -13,6 +13,9 @@ use crate::runtime::futures::join_all;
 #[cfg(test)]
 mod tests;
 
+/// Kafka Streams deletes the records that it has read from these topics twice a minute, which the audit log leaves out.
+const STREAMS_SUFFIX: &str = "-repartition";
+
 /// Partitions succeed or fail independently. The timeout is ignored, and the response waits until they are stored.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteRecordsRequest = call.decode()?;
@@ -21,9 +24,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let topic = call.rights(ctx).topic(Operation::Delete, topic).map(|()| *topic);
         partitions.iter().map(move |(at, offset)| (topic, *at, *offset))
     });
+    let author = call.author();
     let delete = |(topic, index, offset): (Result<&TopicName, Refusal>, i32, Offset)| {
         let part = topic.and_then(|topic| deletable(ctx, &catalog, topic, index));
-        async move { ctx.broker.delete_records(part?, offset).await }
+        let by = topic.is_ok_and(|topic| !topic.ends_with(STREAMS_SUFFIX)).then_some(&author);
+        async move { ctx.broker.delete_records(by, part?, offset).await }
     };
     let mut deleted = join_all(partitions.map(delete).collect()).await.into_iter();
     let mut codes = Codes::new(ctx, call);

@@ -101,7 +101,10 @@ async fn delete(ctx: &Ctx, call: &Call, keys: Vec<TopicKey>) -> Vec<Deleted> {
         return vec![Err(refusal); count];
     }
     // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
-    ctx.broker.delete_topics(keys).await.unwrap_or_else(|_stopping| vec![Err(Refusal::RequestTimedOut); count])
+    ctx.broker
+        .delete_topics(&call.author(), keys)
+        .await
+        .unwrap_or_else(|_stopping| vec![Err(Refusal::RequestTimedOut); count])
 }
 
 /// Versions below 6 list names. Later versions list names or ids.

@@ -33,6 +33,7 @@ pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: FetchRequest = call.decode()?;
+    call.count_as_consumer(ctx);
     let mut codes = Codes::new(ctx, call);
     let mut session = match session(ctx, call, &request) {
         Ok(session) => session,

@@ -68,7 +68,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 /// Creates the offsets topic for the first group, as Kafka does (M-211). Nothing depends on the topic, so a failure is
 /// only logged and the next request tries again.
 async fn create_offsets_topic(ctx: &Ctx) {
-    let created = ctx.broker.create_topics(vec![CreateTopic::offsets()]).await;
+    let created = ctx.broker.create_topics(None, vec![CreateTopic::offsets()]).await;
     let refused = created.map(|created| created.into_iter().find_map(|(_, result)| result.err()));
     match refused {
         Ok(None | Some((Refusal::TopicAlreadyExists, _))) => {}

@@ -15,6 +15,7 @@ use super::rights::Rights;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use crate::engine::{Refusal, SortedMap, SortedSet, TopicId};
+use crate::runtime::audit::Author;
 
 #[cfg(test)]
 mod tests;
@@ -62,7 +63,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             visible(rights, ctx.broker.catalog().iter()).map(|topic| describe_topic(topic, &placement)).collect()
         }
         TopicSelection::Listed(requested) => {
-            let found = find(ctx, rights, &requested, auto_create(ctx, &request)).await;
+            let found = find(ctx, &call.author(), rights, &requested, auto_create(ctx, &request)).await;
             let described = requested.into_iter().zip(found).map(|(requested, found)| match found {
                 Ok(topic) => describe_topic(&topic, &placement),
                 Err(refusal) => absent(requested, codes.of(Some(refusal))),
@@ -172,6 +173,7 @@ fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
 /// Looks up the topics in order. Only topics requested by name are auto-created, and they exist on return (M-213).
 async fn find(
     ctx: &Ctx,
+    by: &Author,
     rights: Rights<'_>,
     requested: &[RequestedTopic],
     auto_create: AutoCreate,
@@ -203,7 +205,7 @@ async fn find(
     if specs.is_empty() {
         return first.into_iter().map(|found| found.and_then(existing)).collect();
     }
-    let refused = create(ctx, specs).await;
+    let refused = create(ctx, by, specs).await;
     // Look the topics up again, because another client may have created one of them first.
     let mut now = look_up(&ctx.broker.catalog(), AutoCreate::Forbidden).into_iter();
     let again = requested.iter().zip(first).map(|(requested, before)| match (before, now.next()) {
@@ -225,9 +227,9 @@ fn existing(named: MetadataLookup) -> Result<Arc<Topic>, Refusal> {
 }
 
 /// Creates topics and returns the errors of those that failed. Clients retry all of these except an invalid name.
-async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> SortedMap<String, Refusal> {
+async fn create(ctx: &Ctx, by: &Author, specs: Vec<CreateTopic>) -> SortedMap<String, Refusal> {
     let names: Vec<String> = specs.iter().map(|spec| spec.name.clone()).collect();
-    match ctx.broker.create_topics(specs).await {
+    match ctx.broker.create_topics(Some(by), specs).await {
         Ok(created) => {
             let disk_full = created.iter().filter(|(_, result)| matches!(result, Err((Refusal::KafkaStorageError, _))));
             for (topic, _) in disk_full {

@@ -12,6 +12,7 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::topic_keys::echoed;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, PartitionId};
+use crate::runtime::audit::Author;
 use crate::runtime::messages::CommitOffsets;
 
 /// This value selects the broker's retention time. Only versions 2 to 4 can send another (O-617).
@@ -25,10 +26,27 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
     let verdict = match entries.take_accepted() {
         None => Ok(()),
-        Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets, call.version)).await,
+        Some(offsets) => {
+            ctx.broker
+                .commit_offsets(author(ctx, call, &request).as_ref(), commit(&request, offsets, call.version))
+                .await
+        }
     };
     let mut codes = Codes::new(ctx, call);
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
+}
+
+/// A commit without a generation is that of an admin client, or of a consumer that assigns its partitions itself.
+fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Author> {
+    if request.generation_id_or_member_epoch >= 0 {
+        return None;
+    }
+    let is_consumer = ctx.broker.consumers().contains(call.peer.address.ip(), call.client_id.as_deref());
+    if is_consumer {
+        // Its idle connection for Fetch is closed after a while, if it reads from a follower.
+        call.count_as_consumer(ctx);
+    }
+    Some(Author { is_consumer, ..call.author() })
 }
 
 /// `codes` has the error code of each partition, in request order.

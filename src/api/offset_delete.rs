@@ -20,7 +20,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetDeleteRequest = call.decode()?;
     let parts = known(&ctx.broker.catalog(), call.rights(ctx), &request.topics);
     let group = GroupId::from(request.group_id.as_str());
-    let deleted = ctx.broker.delete_offsets(group, parts.iter().copied().flatten().collect()).await;
+    let deleted = ctx.broker.delete_offsets(&call.author(), group, parts.iter().copied().flatten().collect()).await;
     let mut codes = Codes::new(ctx, call);
     let response = match deleted {
         Ok(deleted) => {

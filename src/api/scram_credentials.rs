@@ -65,7 +65,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
         results.insert(user.clone(), user_changes.map(|user_changes| changes.extend(user_changes)));
     }
     if !changes.is_empty() {
-        match ctx.broker.alter_credentials(call.peer.principal(), changes).await {
+        match ctx.broker.alter_credentials(&call.author(), changes).await {
             Ok(altered) => {
                 results.extend(altered.into_iter().map(|(user, result)| (user.into(), result.map_err(explained))))
             }

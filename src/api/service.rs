@@ -7,6 +7,7 @@ use crate::config::ListenerName;
 use crate::engine::TransactionalId;
 use crate::engine::access::Principal;
 use crate::engine::coordinator::clients::TxnClient;
+use crate::runtime::audit::ConsumerGuard;
 use crate::runtime::log_reads::Transfer;
 use crate::runtime::rounds::{Rounds, Seat};
 use crate::runtime::share_groups::SessionsGuard;
@@ -65,6 +66,8 @@ pub struct ConnectionState {
     pub transactional_id: OnceLock<TransactionalId>,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
+    /// Set once the client has fetched on this connection, or has committed on it as a consumer.
+    pub consumer: OnceLock<ConsumerGuard>,
     pub sent_away: Mutex<crate::engine::fetch::replicas::SentAway>,
     /// Set once this broker has refused a Produce as a follower.
     pub has_refused_produce: OnceLock<()>,

@@ -116,7 +116,7 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
         let response = AlterShareGroupOffsetsResponseTopic::default().with_partitions(partitions.collect());
         responses.push(response.with_topic_name(requested.topic_name).with_topic_id(uuid_of(topic)));
     }
-    call.encode(&match ctx.broker.set_start_offsets(request.group_id.as_str().into(), starts).await {
+    call.encode(&match ctx.broker.set_start_offsets(&call.author(), request.group_id.as_str().into(), starts).await {
         Ok(()) => AlterShareGroupOffsetsResponse::default().with_responses(responses),
         Err(refusal) => AlterShareGroupOffsetsResponse::default().with_error_code(codes.of(Some(refusal))),
     })
@@ -133,7 +133,7 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
         responses.push(response.with_topic_name(requested.topic_name).with_topic_id(uuid_of(topic)));
     }
     let parts = topics.values().flat_map(|topic| topic.parts.iter().copied()).collect();
-    call.encode(&match ctx.broker.delete_start_offsets(request.group_id.as_str().into(), parts).await {
+    call.encode(&match ctx.broker.delete_start_offsets(&call.author(), request.group_id.as_str().into(), parts).await {
         Ok(()) => DeleteShareGroupOffsetsResponse::default().with_responses(responses),
         Err(refusal) => DeleteShareGroupOffsetsResponse::default().with_error_code(codes.of(Some(refusal))),
     })

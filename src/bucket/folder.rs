@@ -190,9 +190,7 @@ mod tests {
             let root = tempfile::TempDir::new().unwrap();
             let folder = Folder(root.path().join("mount"));
             fs::create_dir(&folder.0).unwrap();
-            for name in ["id/data/1", "id/data/2"] {
-                folder.put(name, Bytes::new()).unwrap();
-            }
+            folder.put("id/data/1", Bytes::new()).unwrap();
             let moved = root.path().join(moved);
             let mut move_away = |_| {
                 fs::rename(&moved, root.path().join("away")).unwrap();

@@ -9,6 +9,7 @@ use super::ApiError;
 use super::sessions::Session;
 use super::v1::{Holder, Requester, Transaction};
 use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
+use crate::runtime::audit::Author;
 use crate::runtime::broker::Broker;
 
 pub(super) const OPERATOR_HEADER: &str = "x-oncelog-operator";
@@ -47,6 +48,10 @@ impl Caller {
     /// The principal in whose name the broker acts for the caller.
     pub(crate) fn acting_as(&self) -> Principal {
         self.principal().cloned().unwrap_or_else(Principal::operator)
+    }
+
+    pub(super) fn author(&self, requester: &Requester) -> Author {
+        Author { operator: Some(requester.operator.clone()), ..Author::new(self.acting_as(), self.address) }
     }
 
     /// Returns the caller with its current rights. Fails if its session has ended.

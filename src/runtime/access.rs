@@ -14,6 +14,7 @@ use crate::engine::access::{
 use crate::engine::coordinator::access::select_acls;
 use crate::engine::quota::QuotaChange;
 use crate::engine::{Refusal, SortedSet};
+use crate::runtime::audit::Author;
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::futures::blocking;
 use crate::runtime::messages::{Command, Reply};
@@ -72,13 +73,13 @@ impl Broker {
     }
 
     /// Creates ACLs in one commit, and returns a result for each. An ACL that already exists is not an error.
-    pub async fn create_acls(&self, by: &Principal, acls: Vec<Acl>) -> Result<Vec<Result<(), AccessError>>, Refusal> {
+    pub async fn create_acls(&self, by: &Author, acls: Vec<Acl>) -> Result<Vec<Result<(), AccessError>>, Refusal> {
         expect_reply!(Reply::AclsCreated, self.change_access(by, AccessChange::CreateAcls(acls)).await?)
     }
 
     /// Deletes ACLs, and returns those that each filter matched. Too many broad filters are a `PolicyViolation`. Those
     /// that deny go last, so that a deletion that takes several commits allows nothing meanwhile that it should not.
-    pub async fn delete_acls(&self, by: &Principal, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
+    pub async fn delete_acls(&self, by: &Author, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
         let access = self.access();
         let selected = blocking(move || select_acls(&access, &filters)).await.map_err(|_| Refusal::RequestTimedOut)?;
         let matched = selected.ok_or(Refusal::PolicyViolation)?;
@@ -91,7 +92,7 @@ impl Broker {
     /// Sets and deletes credentials in one commit. The changes of one user succeed or fail together.
     pub async fn alter_credentials(
         &self,
-        by: &Principal,
+        by: &Author,
         changes: Vec<CredentialChange>,
     ) -> Result<AlteredUsers, Refusal> {
         expect_reply!(
@@ -101,8 +102,8 @@ impl Broker {
     }
 
     /// Admin clients do not expect a coordinator's error from these requests.
-    pub(super) async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Reply, Refusal> {
-        let reply = self.request(Command::ChangeAccess(by.clone(), change)).await;
+    pub(super) async fn change_access(&self, by: &Author, change: AccessChange) -> Result<Reply, Refusal> {
+        let reply = self.request(Command::ChangeAccess(change).by(Some(by))).await;
         let reply = reply
             .map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })?;
         if Box::pin(self.settle_rules()).await { Ok(reply) } else { Err(Refusal::RequestTimedOut) }

@@ -1,4 +1,6 @@
 //! The [`Broker`] methods for admin clients and operators: topics, groups and transactions.
+//!
+//! `by` names the author of a change in the audit log. What the broker does by itself has none.
 
 use std::sync::Arc;
 
@@ -9,6 +11,7 @@ use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset,
 use crate::engine::group::{GroupDescription, GroupListing};
 use crate::engine::partition::{AdminMarker, ProducerState};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
+use crate::runtime::audit::{AuditLines, Author};
 use crate::runtime::broker::{Broker, await_reply, expect_reply, new_topic_id, unexpected_reply};
 use crate::runtime::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
 use crate::runtime::messages::{
@@ -16,6 +19,8 @@ use crate::runtime::messages::{
     TopicKey,
 };
 use crate::runtime::pending_replies::PendingReply;
+use crate::runtime::readable::whole_bounds;
+use crate::runtime::router::Router;
 
 // ---- Topics and partitions ----
 
@@ -27,7 +32,11 @@ type Deleted<Done> = Vec<Result<Done, Refusal>>;
 
 impl Broker {
     /// CreateTopics, with a result for each name. The random topic ids are generated here.
-    pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<CreateResult>, Refusal> {
+    pub async fn create_topics(
+        &self,
+        by: Option<&Author>,
+        specs: Vec<CreateTopic>,
+    ) -> Result<Vec<CreateResult>, Refusal> {
         if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
             let why = "the disk is nearly full: delete topics, or make room".to_owned();
             return Ok(specs
@@ -41,27 +50,29 @@ impl Broker {
             self.router().partitions.warnings().replicas_refused(&spec.name, self.clock().now());
         }
         let with_ids = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
-        expect_reply!(Reply::Created, self.request(Command::CreateTopics(with_ids)).await?)
+        expect_reply!(Reply::Created, self.request(Command::CreateTopics(with_ids).by(by)).await?)
     }
 
     /// DeleteTopics, with a result for each key.
     pub async fn delete_topics(
         &self,
+        by: &Author,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        self.in_turns(&keys, Command::DeleteTopics, |reply| expect_reply!(Reply::Deleted, reply)).await
+        self.in_turns(by, &keys, Command::DeleteTopics, |reply| expect_reply!(Reply::Deleted, reply)).await
     }
 
     /// Repeats a command that handles only the first of its items, so that transactions can commit in between.
     async fn in_turns<Item: Clone, Done>(
         &self,
+        by: &Author,
         items: &[Item],
         command: fn(Vec<Item>) -> Command,
         unpack: fn(Reply) -> Result<Deleted<Done>, Refusal>,
     ) -> Result<Deleted<Done>, Refusal> {
         let mut results = Vec::with_capacity(items.len());
         while let Some(some) = items.get(results.len()..).and_then(|rest| rest.chunks(DELETED_AT_ONCE).next()) {
-            match self.request(command(some.to_vec())).await.and_then(unpack) {
+            match self.request(command(some.to_vec()).by(Some(by))).await.and_then(unpack) {
                 Ok(more) => results.extend(more),
                 Err(refusal) if results.is_empty() => return Err(refusal),
                 Err(refusal) => results.resize_with(items.len(), || Err(refusal)),
@@ -78,23 +89,25 @@ impl Broker {
     /// CreatePartitions, with a result for each name in order of first appearance.
     pub async fn grow_topics(
         &self,
+        by: Option<&Author>,
         specs: Vec<GrowTopic>,
         validate_only: bool,
     ) -> Result<Vec<(String, Result<(), CatalogError>)>, Refusal> {
         if self.is_disk_low() && !validate_only {
             return Err(Refusal::KafkaStorageError);
         }
-        expect_reply!(Reply::Grown, self.request(Command::GrowTopics { specs, validate_only }).await?)
+        expect_reply!(Reply::Grown, self.request(Command::GrowTopics { specs, validate_only }.by(by)).await?)
     }
 
     /// AlterConfigs and IncrementalAlterConfigs, with a result for each resource in request order. This is allowed when
     /// disk space is low, because lowering the retention is a way to free space.
     pub async fn change_configs(
         &self,
+        by: Option<&Author>,
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), CatalogError>>, Refusal> {
-        expect_reply!(Reply::Changed, self.request(Command::ChangeConfigs { resources, validate_only }).await?)
+        expect_reply!(Reply::Changed, self.request(Command::ChangeConfigs { resources, validate_only }.by(by)).await?)
     }
 
     /// Refuses DeleteRecords on a topic whose only cleanup policy is compaction (T-540).
@@ -110,10 +123,34 @@ impl Broker {
     ///
     /// # Errors
     /// `OffsetOutOfRange` beyond the high watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
-    pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
-        let waiting = self.router().pending_replies.register();
-        self.router().deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
-        expect_reply!(Reply::LogStart, await_reply(waiting).await?)
+    pub async fn delete_records(
+        &self,
+        by: Option<&Author>,
+        part: PartitionId,
+        offset: Offset,
+    ) -> Result<Offset, Refusal> {
+        let Some(author) = by.cloned() else { return move_log_start(self.router(), part, offset).await };
+        let catalog = self.catalog();
+        let (topic, index) = catalog.part(part).ok_or(Refusal::UnknownTopicOrPartition)?;
+        let name = topic.name.clone();
+        let before = whole_bounds(&self.readable(part).await?.published)?.log_start;
+        let router = Arc::clone(self.router());
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the line is written also if the client leaves before the response"
+        )]
+        let deleting = tokio::spawn(async move {
+            let after = move_log_start(&router, part, offset).await?;
+            if after > before {
+                let change = format!(
+                    "records deleted: topic {:?}, partition {index}, log start from {before} to {after}",
+                    name.as_str()
+                );
+                AuditLines { author, changes: vec![change], before_wall_ms: None }.write();
+            }
+            Ok(after)
+        });
+        deleting.await.unwrap_or_else(|_stopping| Err(Refusal::RequestTimedOut))
     }
 
     /// DescribeProducers. Fails with `UnknownTopicOrPartition` or `KafkaStorageError`.
@@ -122,6 +159,12 @@ impl Broker {
         self.router().deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
         expect_reply!(Reply::Producers, await_reply(waiting).await?)
     }
+}
+
+async fn move_log_start(router: &Router, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
+    let waiting = router.pending_replies.register();
+    router.deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
+    expect_reply!(Reply::LogStart, await_reply(waiting).await?)
 }
 
 // ---- Groups and offsets ----
@@ -146,22 +189,23 @@ impl Broker {
     }
 
     /// Atomically replaces offsets of a group without members. `CoordinatorState::reset_offsets` lists the refusals.
-    pub async fn reset_offsets(&self, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
-        self.request(Command::ResetOffsets(group, resets)).await.map(drop)
+    pub async fn reset_offsets(&self, by: &Author, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
+        self.request(Command::ResetOffsets(group, resets).by(Some(by))).await.map(drop)
     }
 
     /// DeleteGroups, with a result for each group in request order.
-    pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        self.in_turns(&ids, Command::DeleteGroups, |reply| expect_reply!(Reply::Each, reply)).await
+    pub async fn delete_groups(&self, by: &Author, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+        self.in_turns(by, &ids, Command::DeleteGroups, |reply| expect_reply!(Reply::Each, reply)).await
     }
 
     /// OffsetDelete (G-466), with a result for each partition in request order.
     pub async fn delete_offsets(
         &self,
+        by: &Author,
         group: GroupId,
         parts: Vec<PartitionId>,
     ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        expect_reply!(Reply::Each, self.request(Command::DeleteOffsets(group, parts)).await?)
+        expect_reply!(Reply::Each, self.request(Command::DeleteOffsets(group, parts).by(Some(by))).await?)
     }
 
     /// Returns all visible committed offsets. They are read in pages, so that no commit waits for the whole scan.

@@ -22,6 +22,7 @@ use crate::engine::{
 };
 use crate::metrics::Metrics;
 use crate::runtime::aborts::Aborts;
+use crate::runtime::audit::{Author, Consumers};
 use crate::runtime::cluster::{FollowedLogs, Leadership, Membership};
 use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
@@ -68,6 +69,7 @@ pub struct Broker {
     connected: Arc<ConnectedClients>,
     codec_pool: CodecPool,
     aborts: Aborts,
+    consumers: Consumers,
     settings: SettingsCache,
     pub(super) faults: Option<Arc<Faults>>,
     /// Set if ACLs are enforced.
@@ -103,6 +105,7 @@ impl Broker {
             connected: Arc::default(),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             aborts: Aborts::default(),
+            consumers: Consumers::default(),
             settings: SettingsCache::default(),
             faults: None,
             policy: None,
@@ -197,6 +200,10 @@ impl Broker {
 
     pub fn codec_pool(&self) -> &CodecPool {
         &self.codec_pool
+    }
+
+    pub fn consumers(&self) -> &Consumers {
+        &self.consumers
     }
 
     pub fn aborts(&self) -> &Aborts {
@@ -414,9 +421,9 @@ impl Broker {
         Ok(*expect_reply!(Reply::Group, self.request(command).await?)?)
     }
 
-    /// OffsetCommit (O-606, O-607).
-    pub async fn commit_offsets(&self, commit: CommitOffsets) -> Result<(), Refusal> {
-        self.request(Command::CommitOffsets(commit)).await.map(drop)
+    /// OffsetCommit (O-606, O-607). That of a group's member has no author.
+    pub async fn commit_offsets(&self, by: Option<&Author>, commit: CommitOffsets) -> Result<(), Refusal> {
+        self.request(Command::CommitOffsets(commit).by(by)).await.map(drop)
     }
 
     /// OffsetFetch for one group. `None` means all of its partitions.

@@ -15,7 +15,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::config::Durability;
-use crate::engine::access::Principal;
 use crate::engine::batch::Header;
 use crate::engine::coordinator::dead_letters::Buried;
 use crate::engine::group::share::letters::Origin;
@@ -94,8 +93,6 @@ pub enum Event<'a> {
     DeliveriesEnded { tally: Tally },
     /// Records that a share group has given up are in its dead-letter topic, or are dropped.
     GivenUp(Box<(Origin, Buried)>),
-    /// An ACL, a credential or a quota was changed. `change` is escaped and contains no secrets.
-    AccessChanged { by: Principal, change: String },
 }
 
 /// A stored decision to commit or abort transaction `number`.
@@ -266,9 +263,6 @@ impl Events {
             }
             Event::MemberLost { group, departure } => log_member_lost(group, departure),
             Event::GivenUp(given_up) => log_dropped(&given_up.0, &given_up.1),
-            Event::AccessChanged { by, change } => {
-                tracing::info!(target: "oncelog::audit", by = ?by.as_str(), "{change}")
-            }
             _ => {}
         }
     }

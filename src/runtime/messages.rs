@@ -9,7 +9,7 @@ pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
 pub use share::{ShareCommand, ShareDetails, ShareReply};
 
 pub use crate::engine::TopicKey;
-use crate::engine::access::{self, Access, Principal};
+use crate::engine::access::{self, Access};
 use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
@@ -25,6 +25,7 @@ use crate::engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
 };
 use crate::runtime::access::{AccessChange, AlteredUsers};
+use crate::runtime::audit::{AuditLines, Author};
 
 /// A message with its destination. `group_commit` holds it back until the data that it depends on is on disk.
 #[derive(Debug)]
@@ -38,6 +39,8 @@ pub enum Outgoing {
     Catalog(CatalogUpdate),
     /// Publishes the ACLs and credentials that are now on disk.
     Access(Arc<Access>),
+    /// Logs changes that are now stored.
+    Audit(Box<AuditLines>),
 }
 
 /// The catalog after a change that is on disk.
@@ -216,8 +219,8 @@ pub enum Command {
     ResetOffsets(GroupId, Vec<OffsetReset>),
     /// CreateTopics and auto-creation, with the id that each topic will get.
     CreateTopics(Vec<(CreateTopic, TopicId)>),
-    /// A change of ACLs or credentials, with its author for the audit log.
-    ChangeAccess(Principal, AccessChange),
+    /// A change of ACLs, credentials or quotas.
+    ChangeAccess(AccessChange),
     DeleteTopics(Vec<TopicKey>),
     /// CreatePartitions.
     GrowTopics {
@@ -229,6 +232,26 @@ pub enum Command {
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
     },
+    /// A command whose changes go to the audit log.
+    Audited(Box<Author>, Arc<Command>),
+}
+
+impl Command {
+    /// Has the command's changes logged, if they have an author.
+    #[must_use]
+    pub fn by(self, author: Option<&Author>) -> Self {
+        match author {
+            Some(author) => Self::Audited(Box::new(author.clone()), Arc::new(self)),
+            None => self,
+        }
+    }
+
+    pub fn changes_access(&self) -> bool {
+        if let Self::Audited(_, command) = self {
+            return command.changes_access();
+        }
+        matches!(self, Self::ChangeAccess(_))
+    }
 }
 
 /// A read-only request to the coordinator.

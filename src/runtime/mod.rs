@@ -9,6 +9,7 @@
 pub mod aborts;
 pub mod access;
 pub mod administration;
+pub mod audit;
 pub mod backup;
 pub mod broker;
 pub mod cluster;

@@ -10,6 +10,7 @@ use crate::engine::access::Principal;
 use crate::engine::quota::{Direction, QuotaChange, QuotaError, Usage};
 use crate::metrics::Quota;
 use crate::runtime::access::AccessChange;
+use crate::runtime::audit::Author;
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::Reply;
 use crate::runtime::warnings::WarningLog;
@@ -43,7 +44,7 @@ impl Broker {
     /// changes in `access.rs`.
     pub async fn alter_quotas(
         &self,
-        by: &Principal,
+        by: &Author,
         changes: Vec<QuotaChange>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), QuotaError>>, Refusal> {

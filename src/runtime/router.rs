@@ -90,6 +90,7 @@ impl Router {
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
             Outgoing::Bulk(part, message) => self.partitions.send_bulk(part, message, self),
             Outgoing::Access(access) => self.publish_access(access),
+            Outgoing::Audit(lines) => lines.write(),
             Outgoing::Catalog(update) => self.publish_catalog(update),
         }
     }

@@ -8,6 +8,7 @@ use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
 use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
 use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
 use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+use crate::runtime::audit::Author;
 use crate::runtime::broker::{Broker, expect_reply};
 use crate::runtime::messages::{
     Command, CoordinatorMessage, Reply, ShareCommand, ShareDetails, ShareReply, StateQuery,
@@ -84,13 +85,18 @@ impl Broker {
     }
 
     /// AlterShareGroupOffsets.
-    pub async fn set_start_offsets(&self, id: GroupId, starts: Vec<(PartitionId, Offset)>) -> Result<(), Refusal> {
-        self.command(ShareCommand::SetStarts(id, starts)).await.map(drop)
+    pub async fn set_start_offsets(
+        &self,
+        by: &Author,
+        id: GroupId,
+        starts: Vec<(PartitionId, Offset)>,
+    ) -> Result<(), Refusal> {
+        self.request(Command::Share(Box::new(ShareCommand::SetStarts(id, starts))).by(Some(by))).await.map(drop)
     }
 
     /// DeleteShareGroupOffsets.
-    pub async fn delete_start_offsets(&self, id: GroupId, parts: Vec<PartitionId>) -> Result<(), Refusal> {
-        self.command(ShareCommand::DeleteStarts(id, parts)).await.map(drop)
+    pub async fn delete_start_offsets(&self, by: &Author, id: GroupId, parts: Vec<PartitionId>) -> Result<(), Refusal> {
+        self.request(Command::Share(Box::new(ShareCommand::DeleteStarts(id, parts))).by(Some(by))).await.map(drop)
     }
 
     /// DescribeConfigs for a group. Without `keys` it returns all.

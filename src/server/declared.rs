@@ -58,7 +58,7 @@ async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool)
     let DeclarationPlan { create, grow, change, differences: _ } = declared;
     if !create.is_empty() {
         let specs = create.iter().map(|spec| CreateTopic { validate_only, ..spec.clone() }).collect();
-        for (name, created) in broker.create_topics(specs).await.map_err(failed)? {
+        for (name, created) in broker.create_topics(None, specs).await.map_err(failed)? {
             match created {
                 Ok(made) if !validate_only => {
                     tracing::info!(topic = name, partitions = made.partitions, "declared topic created");
@@ -72,13 +72,13 @@ async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool)
         }
     }
     if !change.is_empty() {
-        let changed = broker.change_configs(change.clone(), validate_only).await.map_err(failed)?;
+        let changed = broker.change_configs(None, change.clone(), validate_only).await.map_err(failed)?;
         for (request, result) in change.iter().zip(changed) {
             result.map_err(|refused| invalid(&request.name, &refused.message))?;
         }
     }
     if !grow.is_empty() {
-        match broker.grow_topics(grow.clone(), validate_only).await {
+        match broker.grow_topics(None, grow.clone(), validate_only).await {
             Ok(grown) => {
                 for (name, result) in grown {
                     result.map_err(|CatalogError { message, .. }| invalid(&name, &message))?;

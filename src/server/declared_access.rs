@@ -4,8 +4,9 @@
 use super::StartError;
 use crate::auth::{dev_certs, scram};
 use crate::config::{Config, DeclaredAcl};
-use crate::engine::access::{AclFilter, CredentialChange, Principal, ScramMechanism};
+use crate::engine::access::{AclFilter, CredentialChange, ScramMechanism};
 use crate::engine::{Refusal, SortedSet};
+use crate::runtime::audit::Author;
 use crate::runtime::broker::Broker;
 
 /// How many undeclared users or ACLs the log names.
@@ -69,7 +70,7 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
     let missing: Vec<_> = config.acls.iter().filter(|acl| !access.contains(&acl.0)).collect();
     if !missing.is_empty() {
         let created = broker
-            .create_acls(&Principal::operator(), missing.iter().map(|acl| acl.0.clone()).collect())
+            .create_acls(&Author::settings(), missing.iter().map(|acl| acl.0.clone()).collect())
             .await
             .map_err(unstored)?;
         for (acl, result) in missing.iter().zip(created) {
@@ -110,7 +111,7 @@ async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> 
     }
     if !acls.is_empty() {
         broker
-            .delete_acls(&Principal::operator(), acls.into_iter().map(AclFilter::exactly).collect())
+            .delete_acls(&Author::settings(), acls.into_iter().map(AclFilter::exactly).collect())
             .await
             .map_err(unstored)?;
     }
@@ -124,7 +125,7 @@ async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> 
 
 async fn alter(broker: &Broker, changes: Vec<CredentialChange>) -> Result<(), StartError> {
     if !changes.is_empty() {
-        for (user, result) in broker.alter_credentials(&Principal::operator(), changes).await.map_err(unstored)? {
+        for (user, result) in broker.alter_credentials(&Author::settings(), changes).await.map_err(unstored)? {
             result.map_err(|(_, why)| unusable_user(&user, &why))?;
         }
     }

@@ -7,6 +7,7 @@
 mod broker;
 
 mod admin;
+mod audit;
 mod backup;
 mod bad_batches;
 mod cases;

@@ -17,7 +17,8 @@ use oncelog::auth::{plain, scram};
 use oncelog::config::{
     AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, Secret,
 };
-use oncelog::engine::access::{CredentialChange, Principal, ScramMechanism};
+use oncelog::engine::access::{CredentialChange, ScramMechanism};
+use oncelog::runtime::audit::Author;
 use oncelog::runtime::cluster::{Contact, Description, Standing};
 use oncelog::server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog::store::cluster::memory::{JournalFault, MemJournal};
@@ -274,7 +275,7 @@ fn set_password(leader: &TestBroker, runtime: &Runtime, password: &str) {
     let mechanism = ScramMechanism::Sha256;
     let credential = Some(scram::credential(mechanism, password.as_bytes(), scram::DEFAULT_ITERATIONS));
     let change = vec![CredentialChange { user: "alice".to_owned(), mechanism, credential }];
-    let altered = runtime.block_on(leader.running().broker.alter_credentials(&Principal::operator(), change));
+    let altered = runtime.block_on(leader.running().broker.alter_credentials(&Author::settings(), change));
     assert_eq!(altered.unwrap()[0].1, Ok(()));
 }
 
@@ -303,7 +304,7 @@ fn a_follower_logs_clients_in_by_the_newest_password_and_forwards_their_principa
     let mut client = Client::connect(follower.kafka);
     assert_eq!((log_in(&mut client, "third"), client.create_topic("t", 1)), (Some(0), TOPIC_AUTHORIZATION_FAILED));
     let acl = DeclaredAcl::read_all("allow alice Create topic t").unwrap().remove(0).0;
-    follower.runtime.block_on(leader.running().broker.create_acls(&Principal::operator(), vec![acl])).unwrap();
+    follower.runtime.block_on(leader.running().broker.create_acls(&Author::settings(), vec![acl])).unwrap();
     assert_eq!([client.create_topic("t", 1), client.create_topic("u", 1)], [0, TOPIC_AUTHORIZATION_FAILED]);
 }
 

@@ -257,7 +257,7 @@ impl TopicSettings {
     }
 
     /// Returns the stored keys that are no longer known.
-    pub(super) fn unknown(&self) -> impl Iterator<Item = &str> {
+    pub fn unknown(&self) -> impl Iterator<Item = &str> {
         self.given.keys().map(String::as_str).filter(|name| topic_key(name).is_none())
     }
 

@@ -213,12 +213,18 @@ impl CoordinatorState {
         all
     }
 
-    fn committed(&self, id: &GroupId, part: PartitionId) -> Option<Offset> {
+    /// Returns the committed offset as consumers see it, or the start offset of a share group.
+    pub fn committed(&self, id: &GroupId, part: PartitionId) -> Option<Offset> {
         let key = (id.clone(), part);
         match self.visible_offset(&key, false) {
             OffsetLookup::At(position) => (position.offset >= 0).then_some(position.offset),
             OffsetLookup::Absent | OffsetLookup::Unstable => self.windows.get(&key).map(Window::start),
         }
+    }
+
+    /// Returns the partitions in which the group has a committed offset or a start offset.
+    pub fn parts_read_by(&self, id: &GroupId) -> Vec<PartitionId> {
+        self.stored_offsets(id).map(|(part, _)| part).chain(self.windows_of(id).map(|(part, _)| part)).collect()
     }
 
     /// Skips groups that do not exist.

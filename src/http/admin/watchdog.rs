@@ -156,7 +156,7 @@ mod tests {
             validate_only: false,
             by: Creator::Client,
         };
-        broker.create_topics(vec![topic]).await.unwrap();
+        broker.create_topics(None, vec![topic]).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
         let id = TransactionalId::from("id");
         let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();

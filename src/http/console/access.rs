@@ -15,7 +15,8 @@ use crate::engine::access::{
     ScramMechanism,
 };
 use crate::engine::{Refusal, SortedMap};
-use crate::http::caller::{Caller, resource_words};
+use crate::http::caller::resource_words;
+use crate::runtime::audit::Author;
 
 const MAX_PASSWORD_BYTES: usize = 1_024;
 
@@ -30,20 +31,24 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         // The parser's own message could quote the password.
         let new: NewPassword = sent.json().map_err(|_| ApiError::invalid("The body needs the string password."))?;
         let allowed = caller.needs_on_cluster(Operation::Alter);
-        change(Audit::new("set password", user), allowed, console.set_password(user, new.password, caller))
+        change(Audit::of_refusal("set password", user), allowed, console.set_password(user, new.password, sent.author))
     }),
     on("DELETE", "/v1/users/{user}", |console, caller, [user, ..], sent| {
         sent.no_fields()?;
         let allowed = caller.needs_on_cluster(Operation::Alter);
-        change(Audit::new("remove user", user), allowed, console.remove_user(user, caller))
+        change(Audit::of_refusal("remove user", user), allowed, console.remove_user(user, sent.author))
     }),
     on("POST", "/v1/rules", |console, caller, _, sent| {
         let rule: Rule = sent.json()?;
-        change(rule.audit("add rule"), caller.needs_on_cluster(Operation::Alter), console.add_rule(rule, caller))
+        change(rule.audit("add rule"), caller.needs_on_cluster(Operation::Alter), console.add_rule(rule, sent.author))
     }),
     on("DELETE", "/v1/rules", |console, caller, _, sent| {
         let rule: Rule = sent.json()?;
-        change(rule.audit("remove rule"), caller.needs_on_cluster(Operation::Alter), console.remove_rule(rule, caller))
+        change(
+            rule.audit("remove rule"),
+            caller.needs_on_cluster(Operation::Alter),
+            console.remove_rule(rule, sent.author),
+        )
     }),
 ];
 
@@ -70,7 +75,7 @@ impl Rule {
     fn audit(&self, action: &'static str) -> Audit {
         let Self { principal, allow, operations, resource, pattern, name, host } = self;
         let (permission, operations) = (if *allow { "allow" } else { "deny" }, operations.join(","));
-        Audit::new(action, principal)
+        Audit::of_refusal(action, principal)
             .details(&format!("{permission} {operations} on {pattern} {resource} {name} from {host}"))
     }
 }
@@ -117,7 +122,7 @@ impl Console {
         }))
     }
 
-    async fn set_password(self: &Arc<Self>, user: &str, password: String, caller: &Caller) -> ApiResult {
+    async fn set_password(self: &Arc<Self>, user: &str, password: String, by: &Author) -> ApiResult {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
             return Err(ApiError::invalid("A password has between 1 and 1,024 bytes."));
         }
@@ -127,46 +132,42 @@ impl Console {
             mechanism: *mechanism,
             credential: Some(credential(*mechanism, password.as_bytes(), DEFAULT_ITERATIONS)),
         });
-        self.alter_user(self.blocking(|_| changes.collect()).await?, caller).await
+        self.alter_user(self.blocking(|_| changes.collect()).await?, by).await
     }
 
-    async fn remove_user(&self, user: &str, caller: &Caller) -> ApiResult {
+    async fn remove_user(&self, user: &str, by: &Author) -> ApiResult {
         let removal = |(mechanism, _)| CredentialChange { user: user.to_owned(), mechanism, credential: None };
         let access = self.broker.access();
         let changes: Vec<_> = access.credentials(user).map(removal).collect();
         if changes.is_empty() {
             return Err(ApiError::unknown(format!("There is no user {user}.")));
         }
-        self.alter_user(changes, caller).await
+        self.alter_user(changes, by).await
     }
 
-    async fn alter_user(&self, changes: Vec<CredentialChange>, caller: &Caller) -> ApiResult {
+    async fn alter_user(&self, changes: Vec<CredentialChange>, by: &Author) -> ApiResult {
         if !self.ops.config.is_secured() {
             return Err(ApiError::conflict("This broker asks for no password, so users cannot be changed here."));
         }
         self.broker
-            .alter_credentials(&caller.acting_as(), changes)
+            .alter_credentials(by, changes)
             .await?
             .into_iter()
             .try_for_each(|(_, result)| result.map_err(refused))?;
         self.done()
     }
 
-    async fn add_rule(&self, rule: Rule, caller: &Caller) -> ApiResult {
+    async fn add_rule(&self, rule: Rule, by: &Author) -> ApiResult {
         let acls = self.acls_of(&rule)?;
         let checked = acls.iter().try_for_each(|acl| DeclaredAcl(acl.clone()).check());
         checked.map_err(|why| ApiError::invalid(format!("The rule is not added: {}.", why.trim_end_matches('.'))))?;
-        self.broker
-            .create_acls(&caller.acting_as(), acls)
-            .await?
-            .into_iter()
-            .try_for_each(|result| result.map_err(refused))?;
+        self.broker.create_acls(by, acls).await?.into_iter().try_for_each(|result| result.map_err(refused))?;
         self.done()
     }
 
-    async fn remove_rule(&self, rule: Rule, caller: &Caller) -> ApiResult {
+    async fn remove_rule(&self, rule: Rule, by: &Author) -> ApiResult {
         let filters = self.acls_of(&rule)?.iter().map(AclFilter::exactly).collect();
-        if self.broker.delete_acls(&caller.acting_as(), filters).await?.iter().all(Vec::is_empty) {
+        if self.broker.delete_acls(by, filters).await?.iter().all(Vec::is_empty) {
             return Err(ApiError::unknown("There is no such rule."));
         }
         self.done()

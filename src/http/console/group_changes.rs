@@ -16,6 +16,7 @@ use crate::engine::catalog::ResourceKind;
 use crate::engine::coordinator::offsets::OffsetReset;
 use crate::engine::{Offset, Refusal, SortedMap};
 use crate::http::Caller;
+use crate::runtime::audit::Author;
 use crate::runtime::readable::whole_bounds;
 
 /// A redrive commits what it has sent by then, so that the browser gets its answer.
@@ -25,22 +26,26 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
     on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
         let reset: Reset = sent.json()?;
         let targets: Vec<String> = reset.items.iter().map(ResetItem::target).collect();
-        let audit = Audit::new("reset offsets", id).details(&targets.join(", "));
+        let audit = Audit::of_refusal("reset offsets", id).details(&targets.join(", "));
         let topics = reset.items.iter().try_for_each(|item| caller.needs_on_topic(Operation::Read, &item.topic));
         let allowed = caller.needs(Operation::Read, ResourceType::Group, id).and(topics);
         // A dry run changes nothing.
-        change(if reset.dry_run { audit.only_if_denied() } else { audit }, allowed, console.reset(id, reset))
+        change(
+            if reset.dry_run { audit.only_if_denied() } else { audit },
+            allowed,
+            console.reset(sent.author, id, reset),
+        )
     }),
     on("DELETE", "/v1/groups/{id}", |console, caller, [id, ..], sent| {
         sent.no_fields()?;
         let allowed = caller.needs(Operation::Delete, ResourceType::Group, id);
-        change(Audit::new("delete group", id), allowed, console.delete_group(id))
+        change(Audit::of_refusal("delete group", id), allowed, console.delete_group(sent.author, id))
     }),
     on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
         let settings: Settings = sent.json()?;
-        let audit = Audit::new("change group settings", id).details(&written(&settings));
+        let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
         let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id);
-        change(audit, allowed, console.configure(ResourceKind::GROUP, id, settings))
+        change(audit, allowed, console.configure(sent.author, ResourceKind::GROUP, id, settings))
     }),
     on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
         let asked: SendBack = sent.json()?;
@@ -94,8 +99,8 @@ impl ResetItem {
 }
 
 impl Console {
-    async fn delete_group(&self, id: &str) -> ApiResult {
-        self.broker.delete_groups(vec![id.into()]).await?.pop().transpose()?;
+    async fn delete_group(&self, by: &Author, id: &str) -> ApiResult {
+        self.broker.delete_groups(by, vec![id.into()]).await?.pop().transpose()?;
         self.done()
     }
 
@@ -116,7 +121,7 @@ impl Console {
         self.reply(tokio::join!(Box::pin(sending), serving).0?)
     }
 
-    async fn reset(&self, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
+    async fn reset(&self, by: &Author, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
         let group = self.group(id).await?;
         if group.reads.has_members {
             return Err(Refusal::NonEmptyGroup.into());
@@ -142,7 +147,7 @@ impl Console {
         }
         if !dry_run {
             // The coordinator checks members and offsets once more, in the step that stores the new ones.
-            self.broker.reset_offsets(group.id, resets.into_values().collect()).await?;
+            self.broker.reset_offsets(by, group.id, resets.into_values().collect()).await?;
         }
         self.reply(json!({ "dry_run": dry_run, "moved": moved }))
     }

@@ -116,7 +116,9 @@ impl Port {
             let (changer, names) = routes::find_change(&head)?;
             // Rights are read again, because they may have been revoked while a slow client sent the body.
             let caller = caller.renewed(&self.console.broker)?;
-            let change = changer(&self.console, &caller, &names, Sent { body: &body, requester: &requester })?;
+            let author = caller.author(&requester);
+            let change =
+                changer(&self.console, &caller, &names, Sent { body: &body, requester: &requester, author: &author })?;
             self.respond(change.run(&requester).await?, &head.headers).await
         } else if head.uri.path().starts_with("/v1/") {
             let caller = self.sign_in.identify(&head.headers, peer)?;

@@ -9,8 +9,8 @@ use super::{ApiError, ApiResult, Console};
 use crate::engine::SortedMap;
 use crate::engine::access::Operation;
 use crate::engine::quota::{Entity, QuotaChange, Rates};
-use crate::http::Caller;
 use crate::http::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
+use crate::runtime::audit::Author;
 
 pub(super) const READS: &[ReadRoute] = &[get("/v1/quotas", |console, caller, _, given| {
     let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
@@ -21,8 +21,9 @@ pub(super) const READS: &[ReadRoute] = &[get("/v1/quotas", |console, caller, _, 
 pub(super) const CHANGES: &[ChangeRoute] = &[on("PATCH", "/v1/quotas", |console, caller, _, sent| {
     let quota: Quota = sent.json()?;
     let whose = quota.entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
-    let audit = Audit::new("change quota", &whose.collect::<Vec<_>>().join(", ")).details(&written(&quota.rates));
-    change(audit, caller.needs_on_cluster(Operation::AlterConfigs), console.change_quota(quota, caller))
+    let audit =
+        Audit::of_refusal("change quota", &whose.collect::<Vec<_>>().join(", ")).details(&written(&quota.rates));
+    change(audit, caller.needs_on_cluster(Operation::AlterConfigs), console.change_quota(quota, sent.author))
 })];
 
 #[derive(Deserialize)]
@@ -48,7 +49,7 @@ impl Console {
     }
 
     #[expect(clippy::cast_precision_loss, reason = "Kafka's protocol has rates as doubles too")]
-    async fn change_quota(&self, Quota { entity, rates }: Quota, caller: &Caller) -> ApiResult {
+    async fn change_quota(&self, Quota { entity, rates }: Quota, by: &Author) -> ApiResult {
         let mut operations = Vec::new();
         for (key, text) in rates {
             let wrong = || ApiError::invalid(format!("{key} is {text:?}: write bytes per second, such as 10MiB."));
@@ -57,7 +58,7 @@ impl Console {
             operations.push((key, rate.map(|rate| rate as f64)));
         }
         let change = QuotaChange { entity: entity.into_iter().collect(), operations };
-        let results = self.broker.alter_quotas(&caller.acting_as(), vec![change], false).await?;
+        let results = self.broker.alter_quotas(by, vec![change], false).await?;
         results.into_iter().try_for_each(|result| result.map_err(super::access::refused))?;
         self.done()
     }

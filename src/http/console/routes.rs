@@ -19,6 +19,7 @@ use crate::http::Caller;
 use crate::http::query::decoded;
 use crate::http::router::{self, Names, Pending, Route};
 use crate::http::v1::Requester;
+use crate::runtime::audit::Author;
 
 const READS: &[&[ReadRoute]] = &[
     broker::READS,
@@ -100,12 +101,19 @@ pub(super) fn change<'a>(
 
 impl Change<'_> {
     pub(super) async fn run(self, requester: &Requester) -> ApiResult {
+        let is_denied = self.allowed.is_err();
         let result = match self.allowed {
-            Ok(()) if self.audit.only_if_denied => return self.work.await,
             Ok(()) => self.work.await,
             Err(denied) => Err(denied),
         };
-        self.audit.log(requester, &result);
+        let is_logged = match self.audit.logged {
+            Logged::Always => true,
+            Logged::IfRefused => result.is_err(),
+            Logged::IfDenied => is_denied,
+        };
+        if is_logged {
+            self.audit.log(requester, &result);
+        }
         result
     }
 }
@@ -115,12 +123,24 @@ pub(super) struct Audit {
     action: &'static str,
     subject: String,
     details: Option<String>,
-    only_if_denied: bool,
+    logged: Logged,
+}
+
+#[derive(Clone, Copy)]
+enum Logged {
+    Always,
+    IfRefused,
+    IfDenied,
 }
 
 impl Audit {
     pub(super) fn new(action: &'static str, subject: &str) -> Self {
-        Self { action, subject: short(subject), details: None, only_if_denied: false }
+        Self { action, subject: short(subject), details: None, logged: Logged::Always }
+    }
+
+    /// For a change that the broker logs itself once it is stored, as it does for Kafka's requests.
+    pub(super) fn of_refusal(action: &'static str, subject: &str) -> Self {
+        Self { logged: Logged::IfRefused, ..Self::new(action, subject) }
     }
 
     pub(super) fn details(self, details: &str) -> Self {
@@ -128,7 +148,7 @@ impl Audit {
     }
 
     pub(super) fn only_if_denied(self) -> Self {
-        Self { only_if_denied: true, ..self }
+        Self { logged: Logged::IfDenied, ..self }
     }
 
     pub(super) fn log(self, Requester { operator, address }: &Requester, result: &ApiResult) {
@@ -150,6 +170,7 @@ fn short(text: &str) -> String {
 pub(super) struct Sent<'a> {
     pub(super) body: &'a [u8],
     pub(super) requester: &'a Requester,
+    pub(super) author: &'a Author,
 }
 
 impl Sent<'_> {

@@ -9,6 +9,7 @@ use crate::duration::duration_ms;
 use crate::engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
 use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
 use crate::engine::{Refusal, SortedMap};
+use crate::runtime::audit::Author;
 use crate::runtime::futures::join_all;
 use crate::runtime::messages::TopicKey;
 
@@ -18,29 +19,37 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
     on("POST", "/v1/topics", |console, caller, _, sent| {
         let new: NewTopic = sent.json()?;
         let allowed = if caller.may_on_cluster(Create) { Ok(()) } else { caller.needs_on_topic(Create, &new.name) };
-        change(Audit::new("create topic", &new.name), allowed, console.create_topic(new))
+        change(Audit::of_refusal("create topic", &new.name), allowed, console.create_topic(sent.author, new))
     }),
     on("DELETE", "/v1/topics/{topic}", |console, caller, [topic, ..], sent| {
         sent.no_fields()?;
-        change(Audit::new("delete topic", topic), caller.needs_on_topic(Delete, topic), console.delete_topic(topic))
+        change(
+            Audit::of_refusal("delete topic", topic),
+            caller.needs_on_topic(Delete, topic),
+            console.delete_topic(sent.author, topic),
+        )
     }),
     on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
         let settings: Settings = sent.json()?;
-        let audit = Audit::new("change settings", topic).details(&written(&settings));
+        let audit = Audit::of_refusal("change settings", topic).details(&written(&settings));
         change(
             audit,
             caller.needs_on_topic(AlterConfigs, topic),
-            console.configure(ResourceKind::TOPIC, topic, settings),
+            console.configure(sent.author, ResourceKind::TOPIC, topic, settings),
         )
     }),
     on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
         let PartitionCount { count } = sent.json()?;
-        let audit = Audit::new("add partitions", topic).details(&format!("{count} partitions"));
-        change(audit, caller.needs_on_topic(Alter, topic), console.grow(topic, count))
+        let audit = Audit::of_refusal("add partitions", topic).details(&format!("{count} partitions"));
+        change(audit, caller.needs_on_topic(Alter, topic), console.grow(sent.author, topic, count))
     }),
     on("POST", "/v1/topics/{topic}/purge", |console, caller, [topic, ..], sent| {
         sent.no_fields()?;
-        change(Audit::new("purge", topic), caller.needs_on_topic(Delete, topic), console.purge(topic))
+        change(
+            Audit::of_refusal("purge", topic),
+            caller.needs_on_topic(Delete, topic),
+            console.purge(sent.author, topic),
+        )
     }),
 ];
 
@@ -68,7 +77,7 @@ struct PartitionCount {
 }
 
 impl Console {
-    async fn create_topic(&self, new: NewTopic) -> ApiResult {
+    async fn create_topic(&self, by: &Author, new: NewTopic) -> ApiResult {
         let mut configs = Vec::new();
         for (key, written) in
             new.retention.map(|time| ("retention.ms".to_owned(), time)).into_iter().chain(new.settings)
@@ -76,44 +85,45 @@ impl Console {
             configs.extend(setting_value(&key, &written)?.map(|value| (key, Some(value))));
         }
         let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
-        for (_, created) in self.broker.create_topics(vec![spec]).await? {
+        for (_, created) in self.broker.create_topics(Some(by), vec![spec]).await? {
             created.map_err(|(refusal, message)| CatalogError { refusal, message })?;
         }
         self.done()
     }
 
-    async fn delete_topic(&self, name: &str) -> ApiResult {
+    async fn delete_topic(&self, by: &Author, name: &str) -> ApiResult {
         if !self.ops.config.topics.allow_delete {
             return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
         }
-        self.broker.delete_topics(vec![TopicKey::Id(self.topic(name)?.id)]).await?.pop().transpose()?;
+        self.broker.delete_topics(by, vec![TopicKey::Id(self.topic(name)?.id)]).await?.pop().transpose()?;
         self.done()
     }
 
-    pub(super) async fn configure(&self, kind: i8, name: &str, settings: Settings) -> ApiResult {
+    pub(super) async fn configure(&self, by: &Author, kind: i8, name: &str, settings: Settings) -> ApiResult {
         let mut keys = Vec::new();
         for (key, written) in settings {
             let value = setting_value(&key, &written)?;
             keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
         }
         let change = ChangeConfigs { kind, name: name.into(), change: catalog::Change::Keys(keys) };
-        self.broker.change_configs(vec![change], false).await?.pop().transpose()?;
+        self.broker.change_configs(Some(by), vec![change], false).await?.pop().transpose()?;
         self.done()
     }
 
-    async fn grow(&self, name: &str, count: i32) -> ApiResult {
+    async fn grow(&self, by: &Author, name: &str, count: i32) -> ApiResult {
         let spec = GrowTopic { name: name.into(), count, assignments: None };
-        self.broker.grow_topics(vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
+        self.broker.grow_topics(Some(by), vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
         self.done()
     }
 
-    async fn purge(&self, name: &str) -> ApiResult {
+    async fn purge(&self, by: &Author, name: &str) -> ApiResult {
         let topic = self.topic(name)?;
         let compacted =
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
         self.broker.may_delete_records(&topic).map_err(compacted)?;
         for parts in topic.parts.chunks(PURGED_AT_ONCE) {
-            let purged = join_all(parts.iter().map(|part| self.broker.delete_records(*part, -1)).collect()).await;
+            let purged =
+                join_all(parts.iter().map(|part| self.broker.delete_records(Some(by), *part, -1)).collect()).await;
             purged.into_iter().try_for_each(|purged| purged.map(drop))?;
         }
         self.done()

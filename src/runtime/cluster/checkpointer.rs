@@ -6,7 +6,7 @@ use super::{Leadership, Upkeep};
 use crate::engine::Now;
 use crate::metrics::Metrics;
 use crate::store::StoreError;
-use crate::store::cluster::backend::{Position, Unavailable};
+use crate::store::cluster::backend::Position;
 use crate::store::cluster::{Checkpoint, Finished};
 
 /// The database holds two to three intervals, and a fourth is written during a slow upload. So an interval ends after this

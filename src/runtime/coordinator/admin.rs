@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
-use crate::engine::access::{Access, Acl, CredentialChange, Principal, SaltSecret};
+use crate::engine::access::{Access, Acl, CredentialChange, SaltSecret};
 use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicPlan};
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::memory::StateKind;
@@ -14,7 +14,7 @@ use crate::engine::txn::LAST_EPOCH;
 use crate::engine::txn::end::MarkerState;
 use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 use crate::runtime::access::AccessChange;
-use crate::runtime::events::Event;
+use crate::runtime::audit::{self, Configs, changed_configs, topic_configs};
 use crate::runtime::messages::{
     CatalogUpdate, CoordinatorGauges, CreateResult, CreatedTopic, MoveLogStart, Outgoing, PartitionMessage, Reply,
     StateQuery, TopicKey,
@@ -31,7 +31,7 @@ impl Coordinator {
         let mut created = Vec::new();
         let mut results = Vec::with_capacity(planned.len());
         for (name, plan) in planned {
-            results.push(self.create_topic(by_name.get(name.as_str()).copied(), &name, plan, &mut created));
+            results.push(self.create_topic(by_name.get(name.as_str()).copied(), &name, plan, &mut created, effects));
         }
         if !created.is_empty() {
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { created, ..CatalogChange::default() }));
@@ -45,6 +45,7 @@ impl Coordinator {
         name: &str,
         plan: Result<TopicPlan, CatalogError>,
         created: &mut Vec<(PartitionId, PartitionRow)>,
+        effects: &mut Effects,
     ) -> CreateResult {
         let result = plan.map_err(|refused| (refused.refusal, refused.message)).and_then(|planned| {
             let (spec, id) = spec.ok_or_else(not_in_request)?;
@@ -53,6 +54,7 @@ impl Coordinator {
                 .admit_topic(name, partitions, Some(&planned.settings))
                 .map_err(|full| (full.refusal, full.message))?;
             if !spec.validate_only {
+                effects.audit(|| Some(format!("topic created: {}", audit::topic(name, partitions, &planned.settings))));
                 created.extend(self.state.create_topic(*id, name, planned));
             }
             Ok(CreatedTopic { name: TopicName::from(name), id: *id, partitions })
@@ -79,6 +81,10 @@ impl Coordinator {
             results.push(result.map(|(names, _)| names));
         }
         let topics: Vec<Arc<Topic>> = topics.into_values().collect();
+        for topic in &topics {
+            let described = || audit::topic(topic.name.as_str(), topic.partition_count(), &topic.settings);
+            effects.audit(|| Some(format!("topic deleted: {}", described())));
+        }
         if !topics.is_empty() {
             self.state.delete_topics(&topics);
             self.state.raise_epoch(self.settings.incarnation, now);
@@ -97,6 +103,9 @@ impl Coordinator {
                 self.state.admit_topic(&name, added, None)?;
                 let topic = self.state.catalog().topic(&name).map(Arc::clone);
                 if let Some(topic) = topic.filter(|_| !validate_only) {
+                    let before = topic.partition_count();
+                    let after = before.saturating_add(added);
+                    effects.audit(|| Some(format!("partitions added: topic {name:?}, from {before} to {after}")));
                     created.extend(self.state.grow_topic(&topic, added));
                 }
                 Ok(())
@@ -120,20 +129,24 @@ impl Coordinator {
     ) {
         let mut planned = self.state.catalog().plan_change(resources, &self.settings.topics);
         for (planned, ChangeConfigs { kind, name, change }) in planned.iter_mut().zip(resources) {
-            let altered = match ResourceKind::from_code(*kind).filter(|_| planned.is_ok()) {
-                Some(ResourceKind::ClientMetrics) => self.state.alter_subscription(name, change, validate_only),
-                Some(ResourceKind::Group) => {
-                    self.state.alter_group_configs(&name.as_str().into(), change, &self.settings.groups, validate_only)
-                }
-                Some(ResourceKind::Topic | ResourceKind::Broker | ResourceKind::BrokerLogger) | None => continue,
+            let Some(kind) = ResourceKind::from_code(*kind).filter(|_| planned.is_ok()) else { continue };
+            let Some((noun, before)) = self.configs_beside_catalog(kind, name) else { continue };
+            let altered = if kind == ResourceKind::Group {
+                self.state.alter_group_configs(&name.as_str().into(), change, &self.settings.groups, validate_only)
+            } else {
+                self.state.alter_subscription(name, change, validate_only)
             };
+            effects.audit(|| changed_configs(noun, name, &before, &self.configs_beside_catalog(kind, name)?.1));
             *planned = altered.map(|()| None);
         }
         let mut changed = Vec::new();
         let results = planned.into_iter().map(|planned| {
             let Some((topic, settings)) = planned? else { return Ok(()) };
             self.state.admit_topic(topic.name.as_str(), 0, Some(&settings))?;
+            let after = topic_configs(&settings);
             if !validate_only && self.state.set_topic_settings(&topic, settings) {
+                effects
+                    .audit(|| changed_configs("topic", topic.name.as_str(), &topic_configs(&topic.settings), &after));
                 changed.push(topic.id);
             }
             Ok(())
@@ -143,6 +156,17 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { changed, ..CatalogChange::default() }));
         }
         effects.after_commit.push(AfterCommit::Reply(to, Reply::Changed(results)));
+    }
+
+    /// Returns the word for a resource that the catalog does not hold, and its configs.
+    fn configs_beside_catalog(&self, kind: ResourceKind, name: &str) -> Option<(&'static str, Configs)> {
+        match kind {
+            ResourceKind::Group => Some(("group", self.state.group_configs(&name.into()).configs().clone())),
+            ResourceKind::ClientMetrics => {
+                Some(("client metrics", self.state.access().subscriptions.get(name).configs().clone()))
+            }
+            ResourceKind::Topic | ResourceKind::Broker | ResourceKind::BrokerLogger => None,
+        }
     }
 
     /// Builds the message that publishes the stored catalog. It must wait for the flush, or a client could see a topic
@@ -194,9 +218,8 @@ fn not_in_request() -> (Refusal, String) {
 // ---- ACLs, credentials and quotas ----
 
 impl Coordinator {
-    /// The coordinator writes the audit lines, so a client cannot avoid them by disconnecting before the response.
-    pub(super) fn change_access(&mut self, to: ReplyTo, by: &Principal, change: &AccessChange, effects: &mut Effects) {
-        let mut audit = |change| effects.emit(Event::AccessChanged { by: by.clone(), change });
+    pub(super) fn change_access(&mut self, to: ReplyTo, change: &AccessChange, effects: &mut Effects) {
+        let mut audit = |change| effects.audit(|| Some(change));
         let reply = match change {
             AccessChange::CreateAcls(acls) => self.create_acls(acls, audit),
             AccessChange::DeleteAcls(acls) => {
@@ -251,14 +274,19 @@ impl Coordinator {
         changes.iter().for_each(|change| by_user.entry(&change.user).or_default().push(change));
         let results = by_user.into_iter().map(|(user, changes)| {
             let result = self.state.alter_user(&changes, secret);
-            for change in changes.iter().filter(|_| result.is_ok()) {
-                let verb = if change.credential.is_some() { "set" } else { "deleted" };
-                audit(format!("credential {verb}: {} of user {user:?}", change.mechanism));
+            if result.is_ok() {
+                let described: Vec<String> = changes.iter().copied().map(describe_credential).collect();
+                audit(format!("{} of user {user:?}", described.join(", ")));
             }
             (user.to_owned(), result)
         });
         Reply::UsersAltered(results.collect())
     }
+}
+
+fn describe_credential(change: &CredentialChange) -> String {
+    let verb = if change.credential.is_some() { "set" } else { "deleted" };
+    format!("credential {verb}: {}", change.mechanism)
 }
 
 // ---- Queries ----

@@ -7,6 +7,7 @@ use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::txn::end::Resolution;
 use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use crate::runtime::audit::AuditLines;
 use crate::runtime::events::{Decision, Event};
 use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::{Outgoing, Reply};
@@ -25,6 +26,8 @@ pub(super) struct Effects {
     /// See [`CoordinatorTurn::concerns_groups`].
     pub(super) concerns_groups: bool,
     pub(super) after_commit: Vec<AfterCommit>,
+    /// While a command with an author runs, what it has changed.
+    pub(super) audited: Option<Vec<String>>,
     /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
     /// actions, and follow those of an earlier step's actions.
     step_ends: Vec<[usize; 3]>,
@@ -85,6 +88,12 @@ pub(super) enum AfterCommit {
     Reset(ResetSummary),
     /// Sends a reply after the messages of earlier actions, such as a catalog update.
     Reply(ReplyTo, Reply),
+    /// Sends audit lines, and then the replies of their command.
+    Audit {
+        lines: Box<AuditLines>,
+        deletes_topics: bool,
+        replies: Vec<Outgoing>,
+    },
     Fenced(Box<Fencing>),
     Emit(Event<'static>),
 }
@@ -129,6 +138,10 @@ impl Coordinator {
             }
             AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
             AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
+            AfterCommit::Audit { lines, replies, .. } => {
+                turn.held.push(Outgoing::Audit(lines));
+                turn.held.extend(replies);
+            }
             AfterCommit::Fenced(fencing) => {
                 let previous = self.events.previous_client(&fencing);
                 self.events.emit(&Event::Fenced { fencing: &fencing, previous });

@@ -6,6 +6,7 @@ use crate::engine::group::GroupReply;
 use crate::engine::group::consumer::HeartbeatRequest;
 use crate::engine::group::{AnyGroup, Group};
 use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
+use crate::runtime::audit::moved_offsets;
 use crate::runtime::events::Event;
 use crate::runtime::messages::{CommitOffsets, Outgoing, Reply};
 
@@ -69,9 +70,17 @@ impl Coordinator {
     pub(super) fn delete_groups(&mut self, to: ReplyTo, ids: &[GroupId], effects: &mut Effects) {
         let (mut deleted, most) = (Vec::new(), self.state.rows().len().saturating_add(ROWS_PER_TURN));
         while let Some(id) = ids.get(deleted.len()).filter(|_| self.state.rows().len() < most) {
-            deleted.push(self.state.delete_group(id));
+            deleted.push(self.delete_group(id, effects));
         }
         effects.reply(to, Reply::Each(deleted));
+    }
+
+    fn delete_group(&mut self, id: &GroupId, effects: &mut Effects) -> Result<(), Refusal> {
+        let before = self.offsets_in(id, self.state.parts_read_by(id));
+        self.state.delete_group(id)?;
+        let moved = moved_offsets(self.state.catalog(), &self.moved_since(id, before));
+        effects.audit(|| Some(format!("group deleted: {:?}, offsets [{moved}]", id.as_str())));
+        Ok(())
     }
 
     /// OffsetDelete.

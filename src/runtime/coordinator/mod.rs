@@ -20,6 +20,7 @@
 //! In cluster mode the replies to additions and to Heartbeats are held like all others.
 
 pub(super) mod admin;
+mod audit;
 mod dispatch;
 mod early_end;
 mod effects;
@@ -92,6 +93,7 @@ impl CoordinatorSettings {
 /// - `groups.rs`: group membership and committed offsets.
 /// - `share.rs`: share groups.
 /// - `admin.rs`: topics, log starts, ACLs, credentials and read-only queries.
+/// - `audit.rs`: the log lines about changes by admin requests.
 pub struct Coordinator {
     pub(crate) state: CoordinatorState,
     store: Box<dyn CoordinatorStore>,
@@ -413,7 +415,7 @@ impl Coordinator {
     /// Runs all steps and stores them in one commit. If the disk is full, each step is tried once more alone, and a
     /// step that still fails is refused and changes nothing.
     fn store_steps(&mut self, steps: &[Step], now: Now) -> Result<SmallVec<[Effects; 1]>, StoreError> {
-        let effects = self.run_all(steps, now);
+        let mut effects = self.run_all(steps, now);
         if self.state.rows().is_empty() {
             self.state.commit();
             return Ok([effects].into());
@@ -422,6 +424,7 @@ impl Coordinator {
             Ok(_) => {
                 self.state.commit();
                 self.disk_full = None;
+                self.date_deletions(&mut effects);
                 Ok([effects].into())
             }
             Err(StoreError::Full(reason) | StoreError::Busy(reason)) => {
@@ -441,11 +444,12 @@ impl Coordinator {
         let (mut undone, mut all) = (Vec::new(), Vec::with_capacity(steps.len()));
         let reason = self.disk_full.take();
         for step in steps {
-            let effects = self.run_all(std::slice::from_ref(step), now);
+            let mut effects = self.run_all(std::slice::from_ref(step), now);
             let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store.commit(self.state.rows()) };
             match stored {
                 Ok(_) => {
                     self.state.commit();
+                    self.date_deletions(&mut effects);
                     all.push(effects);
                 }
                 Err(StoreError::Full(_) | StoreError::Busy(_)) => {
@@ -509,7 +513,7 @@ impl Coordinator {
     fn refuse(&mut self, step: &Step, now: Now) -> Effects {
         let mut effects = Effects::default();
         match step {
-            Step::Request(to, command) if matches!(**command, Command::ChangeAccess(..)) => {
+            Step::Request(to, command) if command.changes_access() => {
                 effects.reply_result(*to, Err(Refusal::KafkaStorageError));
             }
             Step::Request(to, _) => effects.held.push(Outgoing::Reply(*to, Reply::Refused(Refusal::NotCoordinator))),

@@ -311,7 +311,8 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::CreateTopics(_)
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }
-        | Command::ChangeAccess(..)
+        | Command::ChangeAccess(_)
+        | Command::Audited(..)
         | Command::ChangeConfigs { .. } => None,
     }
 }

@@ -90,7 +90,7 @@ impl Post for OnBroker {
     }
 
     async fn create_topic(&self, topic: CreateTopic) -> Result<(), Refusal> {
-        let created = self.broker.create_topics(vec![topic]).await?;
+        let created = self.broker.create_topics(None, vec![topic]).await?;
         created.into_iter().try_for_each(|(_, result)| result.map(drop).map_err(|(refusal, _)| refusal))
     }
 

@@ -289,7 +289,7 @@ impl Harness {
             },
             Outgoing::Catalog(update) => self.apply_catalog(update),
             // The harness checks no ACLs, so the update appears only in the trace.
-            Outgoing::Access(_) => {}
+            Outgoing::Access(_) | Outgoing::Audit(_) => {}
         }
     }
 
@@ -424,6 +424,7 @@ fn describe(outgoing: &Outgoing) -> String {
         }
         Outgoing::Coordinator(message) => format!("to coordinator {message:?}"),
         Outgoing::Catalog(_) => "catalog".to_owned(),
+        Outgoing::Audit(lines) => format!("audit: {}", lines.changes.join("; ")),
         Outgoing::Access(access) => format!("access: {} ACLs, {} users", access.acl_count(), access.user_count()),
     }
 }

@@ -57,6 +57,7 @@ struct QueuedDeletion {
 
 /// The entries of a group.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Taken {
     entries: Vec<Entry>,
     begins_with_deletion: bool,

@@ -74,7 +74,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
     let bench = Bench::new().await;
     let (ctx, topic) = (bench.ctx(), if wait == Wait::CodecSlot { "gzip" } else { "t" });
     let configs = vec![("compression.type".to_owned(), Some("gzip".to_owned()))];
-    ctx.broker.create_topics(vec![CreateTopic { configs, ..CreateTopic::by_defaults("gzip") }]).await.unwrap();
+    ctx.broker.create_topics(None, vec![CreateTopic { configs, ..CreateTopic::by_defaults("gzip") }]).await.unwrap();
     let Producer { id, epoch } = ctx.broker.init_producer(Some("id".into()), 60_000, None, None).await.unwrap();
     let transactional =
         Header { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) };

@@ -1,7 +1,6 @@
 //! When a change of ACLs is published and acknowledged, and how a crash or a full disk affects it.
 
 use crate::engine::Refusal;
-use crate::engine::access::Principal;
 use crate::engine::access::tests::acl;
 use crate::runtime::access::AccessChange;
 use crate::runtime::coordinator::FlushLevel;
@@ -13,7 +12,7 @@ use crate::store::mem_disk::PowerCut;
 
 fn create(topics: &[&str]) -> Command {
     let acls = topics.iter().map(|topic| acl(&format!("deny a Read topic {topic}"))).collect();
-    Command::ChangeAccess(Principal::operator(), AccessChange::CreateAcls(acls))
+    Command::ChangeAccess(AccessChange::CreateAcls(acls))
 }
 
 fn topics(harness: &Harness) -> Vec<&str> {
@@ -43,8 +42,7 @@ fn a_change_is_flushed_then_published_then_answered() {
 #[test]
 fn a_change_needs_the_disk_whatever_the_durability() {
     let mut harness = Harness::new(HarnessOptions::default());
-    let delete =
-        Command::ChangeAccess(Principal::operator(), AccessChange::DeleteAcls(vec![acl("deny a Read topic t")]));
+    let delete = Command::ChangeAccess(AccessChange::DeleteAcls(vec![acl("deny a Read topic t")]));
     for (command, needs) in
         [(create(&["t"]), FlushLevel::Disk), (delete.clone(), FlushLevel::Disk), (delete, FlushLevel::Configured)]
     {

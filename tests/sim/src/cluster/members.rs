@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::process::{LEASE_MS, Process};
 use super::{Cluster, Rates, Shared};
 use crate::config::Config;
-use crate::engine::access::{Acl, Operation, PatternType, Permission, Principal, ResourceType};
+use crate::engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use crate::engine::{Now, Outcome};
 use crate::metrics::Metrics;
 use crate::runtime::access::AccessChange;
@@ -136,7 +136,7 @@ impl World {
             operation: Operation::Read,
             permission: Permission::Deny,
         };
-        let to = self.harness.send(Command::ChangeAccess(Principal::operator(), AccessChange::CreateAcls(vec![acl])));
+        let to = self.harness.send(Command::ChangeAccess(AccessChange::CreateAcls(vec![acl])));
         self.harness.run_until_idle();
         assert!(matches!(self.harness.take_reply(to), Reply::AclsCreated(_)));
     }

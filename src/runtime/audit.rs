@@ -1,0 +1,161 @@
+//! The audit log of admin requests: one line for each change, with its author, written once the change is stored.
+//!
+//! The lines are made where the change is decided, and do not depend on the request's connection. So a client cannot
+//! avoid them by leaving before the response. Every name in them is escaped, and none holds a secret.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::engine::access::Principal;
+use crate::engine::catalog::{Catalog, TopicSettings};
+use crate::engine::{Offset, PartitionId, SortedMap, SortedSet};
+
+/// A line names at most this many partitions, and counts the others.
+const NAMED_PARTITIONS: usize = 256;
+
+/// Who asks for a change.
+#[derive(Debug, Clone)]
+pub struct Author {
+    pub principal: Principal,
+    /// `None` for the broker's own settings.
+    pub address: Option<SocketAddr>,
+    /// The name that a request to the console gives, with how it was admitted.
+    pub operator: Option<String>,
+    /// Whether the client reads records. If so, moving a group's offsets forward is its routine, and gets no line.
+    pub is_consumer: bool,
+}
+
+impl Author {
+    pub fn new(principal: Principal, address: SocketAddr) -> Self {
+        Self { principal, address: Some(address), operator: None, is_consumer: false }
+    }
+
+    /// The author of what the broker's settings declare.
+    pub fn settings() -> Self {
+        Self { principal: Principal::operator(), address: None, operator: None, is_consumer: false }
+    }
+}
+
+/// The changes of one request.
+#[derive(Debug)]
+pub struct AuditLines {
+    pub author: Author,
+    pub changes: Vec<String>,
+    /// For deleted topics in a cluster, the time that selects the state before.
+    pub before_wall_ms: Option<i64>,
+}
+
+impl AuditLines {
+    #[cold]
+    pub fn write(&self) {
+        let by = self.author.principal.as_str();
+        let operator = self.author.operator.as_ref().map(tracing::field::debug);
+        let address = self.author.address.map(tracing::field::display);
+        let restore_at = self.before_wall_ms.map(|wall_ms| tracing::field::display(timestamp(wall_ms)));
+        for change in &self.changes {
+            tracing::info!(target: "oncelog::audit", ?by, operator, address, restore_at, "{change}");
+        }
+    }
+}
+
+fn timestamp(wall_ms: i64) -> String {
+    jiff::Timestamp::from_millisecond(wall_ms).map_or_else(|_| wall_ms.to_string(), |time| format!("{time:.3}"))
+}
+
+// ---- What has changed ----
+
+pub(super) type Configs = SortedMap<String, String>;
+
+/// A key that this release does not know came with an import, and its value could be a secret.
+pub(super) fn topic_configs(settings: &TopicSettings) -> Configs {
+    let mut configs: Configs = settings.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    configs.extend(settings.unknown().map(|key| (key.to_owned(), "(hidden)".to_owned())));
+    configs
+}
+
+/// For example `"t", partitions 3, configs [retention.ms="1000"]`.
+pub(super) fn topic(name: &str, partitions: i32, settings: &TopicSettings) -> String {
+    let config = |(key, value): (String, String)| format!("{}={value:?}", key.escape_debug());
+    let configs: Vec<String> = topic_configs(settings).into_iter().map(config).collect();
+    format!("{name:?}, partitions {partitions}, configs [{}]", configs.join(", "))
+}
+
+/// Returns `None` if nothing has changed.
+pub(super) fn changed_configs(kind: &str, name: &str, before: &Configs, after: &Configs) -> Option<String> {
+    let value = |configs: &Configs, key: &String| {
+        configs.get(key).map_or("the default".to_owned(), |value| format!("{value:?}"))
+    };
+    let keys: SortedSet<&String> = before.keys().chain(after.keys()).collect();
+    let changed = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
+    let changes: Vec<String> = changed
+        .map(|key| format!("{} from {} to {}", key.escape_debug(), value(before, key), value(after, key)))
+        .collect();
+    (!changes.is_empty()).then(|| format!("configs changed: {kind} {name:?}, {}", changes.join(", ")))
+}
+
+/// A group's offset in one partition, before and after a request.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct MovedOffset {
+    pub(super) part: PartitionId,
+    pub(super) before: Option<Offset>,
+    pub(super) after: Option<Offset>,
+}
+
+/// For example `t-0 from 7 to 2, t-1 from 5 to none`.
+pub(super) fn moved_offsets(catalog: &Catalog, moved: &[MovedOffset]) -> String {
+    let text = |offset: Option<Offset>| offset.map_or("none".to_owned(), |offset| offset.to_string());
+    let one = |moved: &MovedOffset| {
+        let (topic, index) = catalog.part(moved.part)?;
+        Some(format!("{}-{index} from {} to {}", topic.name.as_str(), text(moved.before), text(moved.after)))
+    };
+    let mut named: Vec<String> = moved.iter().take(NAMED_PARTITIONS).filter_map(one).collect();
+    if moved.len() > NAMED_PARTITIONS {
+        named.push(format!("and {} more", moved.len() - NAMED_PARTITIONS));
+    }
+    named.join(", ")
+}
+
+// ---- Telling consumers from admin clients ----
+
+/// A client's address, and the checksum of its client id.
+type ClientKey = (IpAddr, u32);
+
+/// The clients that have an open connection on which they have fetched, with the number of those connections.
+///
+/// A consumer that assigns its partitions itself sends the same OffsetCommit as an admin client, and on another connection
+/// than its Fetch. Only this tells them apart.
+#[derive(Debug, Default)]
+pub struct Consumers(Arc<Mutex<SortedMap<ClientKey, usize>>>);
+
+/// Counts a connection among those of consumers until it is dropped.
+#[derive(Debug)]
+pub struct ConsumerGuard {
+    consumers: Consumers,
+    key: ClientKey,
+}
+
+fn client_key(address: IpAddr, client_id: Option<&str>) -> ClientKey {
+    (address, crc32c::crc32c(client_id.unwrap_or_default().as_bytes()))
+}
+
+impl Consumers {
+    pub fn add(&self, address: IpAddr, client_id: Option<&str>) -> ConsumerGuard {
+        let key = client_key(address, client_id);
+        *self.0.lock().entry(key).or_default() += 1;
+        ConsumerGuard { consumers: Self(Arc::clone(&self.0)), key }
+    }
+
+    pub fn contains(&self, address: IpAddr, client_id: Option<&str>) -> bool {
+        self.0.lock().contains_key(&client_key(address, client_id))
+    }
+}
+
+impl Drop for ConsumerGuard {
+    fn drop(&mut self) {
+        let mut consumers = self.consumers.0.lock();
+        let others = consumers.remove(&self.key).filter(|count| *count > 1);
+        consumers.extend(others.map(|count| (self.key, count - 1)));
+    }
+}
