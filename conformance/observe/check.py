@@ -212,7 +212,7 @@ def links_resolve():
         found = {link["url"] for link in board["links"]}
         if found != others:
             yield f"{name}: links to {sorted(found)}, the others are {sorted(others)}"
-    pages = {path.stem for path in RUNBOOKS.glob("*.md")} - {"README"}
+    pages = {path.stem for path in RUNBOOKS.glob("Oncelog*.md")}
     for rule in (rule for rule in alerts() if "alert" in rule):
         name, notes = rule["alert"], rule["annotations"]
         if set(notes) != {"summary", "description", "dashboard", "runbook_url"}:

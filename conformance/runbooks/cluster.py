@@ -1,9 +1,17 @@
 """Alerts of cluster mode, caused on a real PostgreSQL server and a bucket in a folder."""
 
+import collections
+import contextlib
 import json
 import os
+import pathlib
+import signal
 import time
 from collections.abc import Iterable
+
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewPartitions
 
 import load
 from broker import until
@@ -297,6 +305,46 @@ def checkpoint_old(stage: Stage) -> None:
     stage.clears()
 
 
+def topic_deleted(stage: Stage) -> None:
+    """Two topics are deleted long before the next checkpoint, while a third is being written."""
+    service = Cluster(stage, ["cluster.checkpoint_interval_ms=3600000"]).service
+    admin = AdminClient({"bootstrap.servers": service.address, **load.QUIET})
+    admin.create_partitions([NewPartitions(TOPIC, 3)])[TOPIC].result(20)
+    uncured, busy = "not-copied", "busy"
+    for topic in (uncured, busy):
+        load.make_topic(service.address, topic, 3)
+    other = Producer({"bootstrap.servers": service.address, **load.QUIET})
+    stage.work(lambda: load.write(other, busy, 1), 0.1)
+    writer = load.producer(service.address, "writer", timeout_ms=120_000)
+
+    def delete_and_follow(topic: str, without: str | None) -> None:
+        for end in (writer.commit_transaction, writer.abort_transaction, writer.commit_transaction):
+            writer.begin_transaction()
+            load.write(writer, topic, 30)
+            end(60)
+        admin.delete_topics([topic])[topic].result(20)
+        work = stage.folder / f"undelete-{topic}"
+        stage.callback(stop_node, work / "pid")
+        finds = {"TOPIC": topic, "WORK": str(work), "OLD": f"127.0.0.1:{reserve_port()}"}
+        stage.follow(finds={**finds, "PARTITIONS": r", partitions (\d+), configs"}, without=without)
+
+    stage.fails_at("partitions are back", lambda: delete_and_follow(uncured, without="| oncelog produce"))
+    delete_and_follow(TOPIC, without=None)
+    reader = load.consumer(service.address, "readers")
+    stage.callback(reader.close)
+    reader.subscribe([TOPIC])
+    keys: list[bytes | None] = []
+    stage.work(lambda: keys.extend(record.key() for record in reader.consume(100, 0.5)), 0)
+    committed = {str(number).encode(): 2 for number in range(30)}
+    until("the committed records are read", lambda: collections.Counter(keys) == committed, 60)
+
+
+def stop_node(pid_file: pathlib.Path) -> None:
+    """Ends the single node of a runbook that was not followed to its end."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        os.kill(int(pid_file.read_text()), signal.SIGKILL)
+
+
 SCENES = {
     "OncelogClusterNoLeader": no_leader,
     "OncelogClusterHalted": halted,
@@ -312,4 +360,5 @@ SCENES = {
     "OncelogClusterBucketFailing": bucket_failing,
     "OncelogClusterJournalFilling": journal_filling,
     "OncelogClusterCheckpointOld": checkpoint_old,
+    "TopicDeleted": topic_deleted,
 }

@@ -43,13 +43,16 @@ class Reader:
         hands: Mapping[str, Hand] | None = None,
         cases: Collection[str] = (),
         finds: Mapping[str, str] | None = None,
+        without: str | None = None,
     ) -> None:
         """Runs the common steps and those of the given cases.
 
         `hands` maps exact sentences of the page to the functions that perform them. `finds` maps a variable to a
-        regular expression whose group captures its value, or to the value itself.
+        regular expression whose group captures its value, or to the value itself. The block that has the text
+        `without` is left out.
         """
-        self.take(self.steps(cases), hands or {}, finds or {})
+        steps = [step for step in self.steps(cases) if not (without and without in step.text)]
+        self.take(steps, hands or {}, finds or {})
 
     def follow_in_vain(
         self,

@@ -26,6 +26,8 @@ from volume import Unsupported
 
 RULES = page.ROOT / "alerts" / "oncelog.rules.yml"
 SCENES = {**consumers.SCENES, **transactions.SCENES, **disks.SCENES, **processes.SCENES, **cluster.SCENES}
+# The runbooks for mistakes that no alert notices.
+WITHOUT_ALERT = ("TopicDeleted",)
 # The alerts for `--short`. They need no root and few resources, and fire and clear within two minutes.
 SHORT = (
     "OncelogTransactionOpenTooLong",
@@ -40,6 +42,7 @@ SHORT = (
     "OncelogOpenFilesHigh",
     "OncelogClusterNoLeader",
     "OncelogClusterObjectLost",
+    "TopicDeleted",
 )
 SHORT_FACTOR = 30
 # The delay between the starts of two scenarios.
@@ -81,8 +84,9 @@ def main() -> int:
     if factor > 1:
         rules = scale.scaled(rules, factor, thresholds=True)
     known = alerts(rules)
-    wanted = given.alerts or list(SHORT if given.short else known)
-    if strangers := sorted(set(wanted) - set(known) | set(wanted) - set(SCENES)):
+    pages = [*known, *WITHOUT_ALERT]
+    wanted = given.alerts or list(SHORT if given.short else pages)
+    if strangers := sorted(set(wanted) - set(pages) | set(wanted) - set(SCENES)):
         print(f"no such alert, or nothing here causes it: {' '.join(strangers)}", file=sys.stderr)
         return 2
     folder = pathlib.Path(tempfile.mkdtemp(prefix="oncelog-runbooks."))

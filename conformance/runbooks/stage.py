@@ -191,6 +191,7 @@ class Stage(contextlib.ExitStack):
         cases: Collection[str] = (),
         finds: Mapping[str, str] | None = None,
         alert: str = "",
+        without: str | None = None,
     ) -> None:
         """Follows the runbook, or that of another alert to which it leads."""
         if self.service is None:
@@ -201,7 +202,7 @@ class Stage(contextlib.ExitStack):
             for hand in (hands or {}).values():
                 hand()
             return
-        Reader(alert or self.alert, self.service, self.run.prometheus).follow(hands, cases, finds)
+        Reader(alert or self.alert, self.service, self.run.prometheus).follow(hands, cases, finds, without)
         self.say(f"runbook {alert or self.alert} was followed")
 
     def follow_in_vain(
@@ -221,12 +222,12 @@ class Stage(contextlib.ExitStack):
         self.say(f"the last check of runbook {alert or self.alert} fails without the cure")
         return failure
 
-    def fails_at(self, command: str, follow: Callable[[], None]) -> None:
-        """Follows a runbook without its cure, and demands that the block with this command fails."""
+    def fails_at(self, check: str, follow: Callable[[], None]) -> None:
+        """Follows a runbook without its cure, and demands that it fails at the check that has this text."""
         try:
             follow()
         except RunbookMismatch as mismatch:
-            if not str(mismatch).startswith("ended with") or command not in str(mismatch):
+            if check not in str(mismatch):
                 raise
             self.say("fails its last check without the cure")
         else:
