@@ -143,6 +143,16 @@ pub enum Bug {
     HaltedDuringRepair,
     /// A broker whose database was replaced compares its groups with the journal of the new cluster.
     ResyncWithAnotherCluster,
+    /// A rescue has entries that the database has not confirmed.
+    UnconfirmedEntriesRescued,
+    /// A rescue goes on without an object whose upload has failed.
+    RescueSkipsFailedUpload,
+    /// A restore uses a rescue although a checkpoint is newer.
+    StaleRescueRestored,
+    /// Garbage collection deletes a rescue that is newer than its checkpoint.
+    LatestRescueCollected,
+    /// A restore looks for no living leader if its database has the newest checkpoint.
+    CopyOfDatabaseTrusted,
     /// A newer release raises the format as soon as it leads.
     ClaimInOwnFormat,
     /// The format is raised although a member lacks the new one.
@@ -264,6 +274,17 @@ pub const OF_CLUSTER_DELETIONS: [(Bug, &str); 2] = [
     (Bug::DeletionLostInTakeOver, "deletion-lost-in-take-over"),
     (Bug::BaseOfTailThinnedOut, "base-of-tail-thinned-out"),
 ];
+
+/// The bugs in what a leader saves without its database, and in how a restore uses that.
+pub const OF_CLUSTER_RESCUES: [(Bug, &str); 4] = [
+    (Bug::UnconfirmedEntriesRescued, "unconfirmed-entries-rescued"),
+    (Bug::RescueSkipsFailedUpload, "rescue-skips-failed-upload"),
+    (Bug::StaleRescueRestored, "stale-rescue-restored"),
+    (Bug::LatestRescueCollected, "latest-rescue-collected"),
+];
+
+/// The bugs with which a restore takes a running cluster.
+pub const OF_CLUSTER_SIGNS: [(Bug, &str); 1] = [(Bug::CopyOfDatabaseTrusted, "copy-of-database-trusted")];
 
 /// The bugs in how the members of a cluster work together.
 pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 5] = [

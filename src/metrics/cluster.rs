@@ -38,6 +38,8 @@ pub(super) struct Cluster {
     follower_lag: Gauge,
     checkpoint: Gauge,
     checkpoint_missing: IntGauge,
+    sign: Gauge,
+    rescue: Gauge,
     cache_bytes: IntGauge,
     cache_misses: IntCounter,
     lost_pieces: IntCounter,
@@ -59,6 +61,8 @@ pub struct ClusterGauges {
     pub lost_pieces: u64,
     pub resent_groups: u64,
     pub checkpoint_wall_ms: Option<i64>,
+    pub sign_wall_ms: Option<i64>,
+    pub rescue_wall_ms: Option<i64>,
 }
 
 impl Cluster {
@@ -66,6 +70,9 @@ impl Cluster {
         let gauge = |name: &str, help| registrar.int_gauge(&format!("cluster_{name}"), help);
         let counter = |name: &str, help| registrar.counter(&format!("cluster_{name}_total"), help);
         let checkpoint = "When the newest checkpoint in the bucket was taken, as a Unix timestamp; 0 if there is none";
+        let sign = "When this leader last gave a sign of life in the bucket, as a Unix timestamp; 0 if it has not";
+        let rescue =
+            "The time of the state that this leader has saved without its database, as a Unix timestamp; 0 if none";
         Ok(Self {
             leader: gauge("leader", "1 while this broker leads and reaches the database")?,
             members: gauge("members", "Node ids that have announced themselves within five seconds")?,
@@ -96,6 +103,8 @@ impl Cluster {
             follower_lag: registrar.gauge("cluster_follower_lag_seconds", "Age of the last group when this follower read it")?,
             checkpoint: registrar.gauge("cluster_checkpoint_timestamp_seconds", checkpoint)?,
             checkpoint_missing: gauge("checkpoint_missing", "1 while this broker leads and the bucket lacks its last checkpoint")?,
+            sign: registrar.gauge("cluster_sign_timestamp_seconds", sign)?,
+            rescue: registrar.gauge("cluster_rescue_timestamp_seconds", rescue)?,
             cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
             cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
             lost_pieces: counter("lost_pieces", "Downloads that found their object missing or wrong")?,
@@ -153,6 +162,8 @@ impl Metrics {
         cluster.format.set(gauges.format.into());
         cluster.cache_bytes.set(count(gauges.cache_bytes));
         cluster.checkpoint.set(gauges.checkpoint_wall_ms.map_or(0.0, seconds));
+        cluster.sign.set(gauges.sign_wall_ms.map_or(0.0, seconds));
+        cluster.rescue.set(gauges.rescue_wall_ms.map_or(0.0, seconds));
         cluster.followed_partitions.set(gauges.followed_partitions.into());
         raise(&cluster.served_bytes, gauges.served_bytes);
         raise(&cluster.cache_misses, gauges.cache_misses);

@@ -2,18 +2,21 @@
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock, Weak};
+use std::thread::JoinHandle;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::StartError;
 use super::following::Member;
 use super::threads::{on_thread, thread};
 use crate::config::{Cluster, Config};
 use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Schedule, UPLOADS_AT_ONCE, Upkeep};
+use crate::runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, UPLOADS_AT_ONCE, Upkeep};
 use crate::runtime::partitions::Partitions;
-use crate::runtime::router::Router;
+use crate::runtime::router::{OnBroken, Router};
 use crate::store::StoreError;
-use crate::store::cluster::Writer;
+use crate::store::cluster::{Pace, Writer};
 
 const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;
@@ -24,6 +27,8 @@ const WITHDRAWAL: Duration = Duration::from_secs(1);
 const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
 /// A leader whose coordinator has had no turn during this many checks gives up the lead.
 const STALLED_CHECKS: u32 = 30;
+const STOPPED: &str = "this broker has stopped";
+const UNSAVED: &str = "the thread that saves this leader's state to the bucket has failed";
 
 /// A leader's threads. Dropping this ends the lead without another append, as a crash would.
 pub(super) struct Leader {
@@ -33,6 +38,7 @@ pub(super) struct Leader {
     /// Where the threads report a failure, once the broker runs. Before that, startup meets it in its next `confirm`.
     router: Arc<OnceLock<Weak<Router>>>,
     metrics: Arc<Metrics>,
+    rescuer: Arc<Mutex<Rescuer>>,
     /// Dropping a sender stops its thread.
     stops: Vec<Sender<()>>,
 }
@@ -45,6 +51,7 @@ impl Leader {
         membership.set_status("recovering as the new leader");
         let leadership = Arc::new(Leadership::new(writer, Arc::clone(membership), &config.cluster));
         let mut leader = Self {
+            rescuer: Arc::new(Mutex::new(Rescuer::new(Arc::clone(&leadership)))),
             leadership,
             waited: clock.exact(),
             router: Arc::default(),
@@ -70,7 +77,36 @@ impl Leader {
         leader.repeat("members", move |leadership| {
             leadership.announce(&metrics).map(|()| leadership.await_announcement())
         })?;
+        let Cluster { checkpoint_interval_ms, lease_ms, .. } = config.cluster;
+        let mut signing = Signing::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
+        leader.repeat("signs", move |_| Ok(signing.step()))?;
+        let rescuer = Arc::clone(&leader.rescuer);
+        leader.repeat("rescue", move |_| Ok(rescuer.lock().step()))?;
         Ok(leader)
+    }
+
+    /// Ends the lead, and saves the confirmed state if the database may lack it. This blocks, and must not be called in
+    /// async code.
+    pub(super) fn rescue(&self) {
+        self.writer().end(STOPPED);
+        self.rescuer.lock().finish();
+    }
+
+    /// Has the confirmed state saved before `on_broken` restarts the process, which empties the cache.
+    pub(super) fn rescuing_before(&self, on_broken: OnBroken) -> OnBroken {
+        let rescuer = Arc::downgrade(&self.rescuer);
+        let writer = Arc::downgrade(self.writer());
+        Box::new(move |error| {
+            if let Some((rescuer, writer)) = rescuer.upgrade().zip(writer.upgrade()) {
+                end_after(&writer, error);
+                // The caller may be async code, which must not call the bucket.
+                let finished = thread("rescue", move || rescuer.lock().finish()).map(JoinHandle::join);
+                if !matches!(finished, Ok(Ok(()))) {
+                    tracing::error!("{UNSAVED}");
+                }
+            }
+            on_broken(error);
+        })
     }
 
     pub(super) fn writer(&self) -> &Arc<Writer> {
@@ -143,7 +179,7 @@ impl Leader {
         self.stops.push(stop);
         let run = move || {
             let Err(error) = run_until_stopped(&mut || step(&leadership), &stopped) else { return };
-            leadership.writer.end(&if let StoreError::Broken(why) = &error { why.clone() } else { error.to_string() });
+            end_after(&leadership.writer, &error);
             router.get().and_then(Weak::upgrade).into_iter().for_each(|router| router.broken(&error));
         };
         thread(name, run).map(drop)
@@ -161,7 +197,7 @@ impl Leader {
     }
 
     /// Lets a follower take over at once, and returns whether that has worked. If the database is away, this gives up after
-    /// a lease.
+    /// a lease, and saves the confirmed state to the bucket.
     pub(super) async fn resign(&mut self) -> bool {
         self.stops.clear();
         let writer = Arc::clone(self.writer());
@@ -169,11 +205,17 @@ impl Leader {
             resigned = on_thread("resign", move || writer.resign()) => matches!(resigned, Ok(Ok(()))),
             () = self.cut_off() => false,
         };
-        match has_resigned {
-            true => tracing::info!("this broker has resigned"),
-            false => tracing::warn!("this broker could not resign: a follower takes over after the lease"),
+        if has_resigned {
+            tracing::info!("this broker has resigned");
+            return true;
         }
-        has_resigned
+        tracing::warn!("this broker could not resign: a follower takes over after the lease");
+        self.writer().end(STOPPED);
+        let rescuer = Arc::clone(&self.rescuer);
+        if let Err(error) = on_thread("rescue", move || rescuer.lock().finish()).await {
+            tracing::error!(%error, "{UNSAVED}");
+        }
+        false
     }
 
     /// Frees the node id after a resignation. The successor then takes no further tunnel from this process.
@@ -198,6 +240,10 @@ impl Leader {
     }
 }
 
+fn end_after(writer: &Writer, error: &StoreError) {
+    writer.end(&if let StoreError::Broken(why) = error { why.clone() } else { error.to_string() });
+}
+
 pub(super) fn run_until_stopped(
     step: &mut dyn FnMut() -> Result<u64, StoreError>,
     stopped: &Receiver<()>,
@@ -208,7 +254,7 @@ pub(super) fn run_until_stopped(
 
 impl Drop for Leader {
     fn drop(&mut self) {
-        self.writer().end("this broker has stopped");
+        self.writer().end(STOPPED);
         self.writer().mirror().close_downloads();
     }
 }

@@ -161,6 +161,7 @@ pub(super) async fn open(
         let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
         (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir)?, None)
     };
+    let on_broken = if let Some(leader) = &leader { leader.rescuing_before(on_broken) } else { on_broken };
     let (threads, broker) = start_owners(&config, clock, recovered, (Arc::clone(&shared.rounds), on_broken))?;
     leader.iter_mut().try_for_each(|leader| leader.serve(broker.router()))?;
     let mut broker = broker.with_leadership(leader.as_ref().map(|leader| Arc::clone(&leader.leadership)));
@@ -301,7 +302,11 @@ async fn take_over(
         let recovered = open_cluster(config, &writer, wrap_disk).and_then(|data_dir| recover(inputs, data_dir));
         match recovered.and_then(|recovered| leader.finish_recovery(config).map(|()| recovered)) {
             Ok(recovered) => Ok((recovered, leader)),
-            Err(error) => Err(writer.check().map_or_else(NoLead::from, |()| error.into())),
+            Err(error) => {
+                let why = writer.check().map_or_else(NoLead::from, |()| error.into());
+                leader.rescue();
+                Err(why)
+            }
         }
     };
     match on_thread("follow", lead).await? {

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use oncelog::clock::Clock;
 use oncelog::config::Config;
+use oncelog::engine::Now;
 use oncelog::server::{BackEnds, Dependencies, start};
 use oncelog::store::cluster::backend::Objects;
 use oncelog::store::cluster::memory::{MemJournal, MemObjects};
-use oncelog::store::cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, restore};
+use oncelog::store::cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, Timing, restore};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use tempfile::TempDir;
 
@@ -70,6 +71,7 @@ const LOCAL: &[(&str, &[&str])] = &[
     ),
 ];
 
+const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
 #[derive(Clone, Default)]
@@ -84,9 +86,21 @@ impl MemBackEnds {
         BackEnds { connect: Arc::new(move || Box::new(journal.clone())), objects: Arc::new(self.objects.clone()) }
     }
 
+    /// Describes a command that waits for nothing.
     pub(crate) fn setup(&self, dir: &TempDir) -> Setup {
-        self.connect().setup(&config(dir), dir.path(), &Clock::system()).unwrap()
+        let setup = self.connect().setup(&config(dir), dir.path(), &Clock::system()).unwrap();
+        Setup { timing: Arc::new(Hurried(Arc::clone(&setup.timing))), ..setup }
     }
+}
+
+struct Hurried(Arc<dyn Timing>);
+
+impl Timing for Hurried {
+    fn now(&self) -> Now {
+        self.0.now()
+    }
+
+    fn pause(&self, _ms: u64) {}
 }
 
 pub(crate) fn is_mode_of_this_test() -> bool {
@@ -100,7 +114,7 @@ pub(crate) fn enable(config: &mut Config) {
     config.cluster.checkpoint_interval_ms = 300;
 }
 
-fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
+pub(crate) fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
     let broker = TestBroker::with(|config| {
         enable(config);
         change(config);
@@ -110,11 +124,11 @@ fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
     (broker, client)
 }
 
-fn metric(broker: &TestBroker, name: &str) -> f64 {
+pub(crate) fn metric(broker: &TestBroker, name: &str) -> f64 {
     series(&page(&broker.admin().to_string(), "/metrics").unwrap())[name]
 }
 
-fn readiness(broker: &TestBroker) -> String {
+pub(crate) fn readiness(broker: &TestBroker) -> String {
     readiness_at(broker.admin())
 }
 
@@ -123,7 +137,7 @@ fn readiness_at(admin: SocketAddr) -> String {
 }
 
 /// Begins a transaction with one record in each partition.
-fn begin(client: &mut Client, id: &str) -> Pid {
+pub(crate) fn begin(client: &mut Client, id: &str) -> Pid {
     let producer = client.owner(id);
     assert_eq!(client.add_partitions(id, producer, &[("t", 0), ("t", 1)]), [0, 0]);
     for part in [0, 1] {
@@ -132,12 +146,12 @@ fn begin(client: &mut Client, id: &str) -> Pid {
     producer
 }
 
-fn commit(client: &mut Client, id: &str) {
+pub(crate) fn commit(client: &mut Client, id: &str) {
     let producer = begin(client, id);
     assert_eq!(client.end_txn(id, producer, true), 0);
 }
 
-fn counts(client: &mut Client) -> [usize; 2] {
+pub(crate) fn counts(client: &mut Client) -> [usize; 2] {
     [0, 1].map(|part| client.read_all("t", part, ReadCommitted).len())
 }
 
@@ -330,6 +344,7 @@ fn the_console_shows_the_journal_the_cache_and_the_checkpoint() {
     assert!((500_000..figure("cache_limit_bytes")).contains(&figure("cache_bytes")), "{shown}");
     assert!((1..figure("journal_limit_bytes")).contains(&figure("journal_bytes")), "{shown}");
     assert!(figure("checkpoint_unix_ms") > 0, "{shown}");
+    eventually("a sign of life", || broker.get("broker")["storage"]["cluster"]["sign_unix_ms"].as_u64());
 }
 
 #[test]
@@ -395,14 +410,12 @@ fn the_bucket_alone_restores_whole_transactions() {
     let dir = TempDir::new().unwrap();
     let refused = Follower::start(&broker.back_ends.setup(&dir)).err().unwrap();
     assert!(refused.to_string().contains("oncelog cluster restore"), "{refused}");
-    let run =
-        |force| restore(&broker.back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {});
-    assert!(run(false).unwrap_err().to_string().contains("less than two minutes old"));
-    assert!(!run(true).unwrap().has_journal);
+    let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+    assert!(!restore(&broker.back_ends.setup(&dir), forced, &|_| {}).unwrap().has_journal);
     broker.start_again(|_| {});
     let mut client = broker.connect();
     assert_eq!(counts(&mut client), [1, 1]);
-    assert_eq!((client.end_txn("open", open, false), counts(&mut client)), (0, [1, 1]));
+    assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (INVALID_PRODUCER_ID_MAPPING, [1, 1]));
 }
 
 #[test]

@@ -72,7 +72,7 @@ pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     assert_goes_on(cluster);
 }
 
-/// The database is dropped under a running leader, whose last checkpoint was cut among transactions.
+/// The database is dropped under a leader that cannot reach the bucket, and whose last checkpoint was cut among transactions.
 pub(super) fn dropped(cluster: &mut Cluster<'_>) {
     let bucket = cluster.relay_bucket();
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "200");
@@ -92,8 +92,8 @@ pub(super) fn dropped(cluster: &mut Cluster<'_>) {
     cluster.nodes[0].destroy();
     bucket.set(Link::Open);
 
-    assert_says(&cluster.nodes[1].output(RESTORE, 1), "less than two minutes old");
-    assert_says(&cluster.nodes[1].output(FORCE, 0), "as of");
+    assert_says(&cluster.nodes[1].output(&["cluster", "restore", "--dry-run", "--force"], 0), "would be lost");
+    assert_says(&cluster.nodes[1].output(RESTORE, 0), "Whatever was acknowledged after that time is lost");
     cluster.lead(1);
     // The checkpoint may have an open transaction.
     cluster.pairs.init("quick", Duration::from_secs(60));
@@ -108,6 +108,7 @@ pub(super) fn dropped(cluster: &mut Cluster<'_>) {
 pub(super) fn empty(cluster: &mut Cluster<'_>) {
     cluster.start();
     cluster.checkpoint(0);
+    cluster.pairs.commit_one();
     replace_database(cluster, "template0");
     cluster.nodes[1].process.spawn();
     cluster.nodes[0].await_unready("holds no cluster");
@@ -115,7 +116,9 @@ pub(super) fn empty(cluster: &mut Cluster<'_>) {
     assert_says(&cluster.nodes[1].output(DOCTOR, 1), ADVICE);
     assert_stays_down(cluster);
     assert_eq!(cluster.sql("SELECT count(*) FROM pg_namespace WHERE nspname = 'oncelog'"), "0");
-    cluster.nodes[1].output(FORCE, 0);
+    cluster.nodes[0].await_unready("is saved in the bucket");
+    assert_says(&cluster.nodes[1].output(RESTORE, 1), "waits for its database");
+    assert_says(&cluster.nodes[1].output(FORCE, 0), "with all that its leader had saved");
     cluster.leader();
     assert_goes_on(cluster);
 }
@@ -154,7 +157,7 @@ pub(super) fn moved(cluster: &mut Cluster<'_>) {
     cluster.administer("CREATE DATABASE moved OWNER oncelog");
     let url = cluster.url(&cluster.servers.database.hosts()).replace(cluster.name, "moved");
     cluster.set("CLUSTER__DATABASE", &url);
-    cluster.nodes[0].output(FORCE, 0);
+    assert_says(&cluster.nodes[0].output(FORCE, 0), "fenced nobody");
     cluster.lead(0);
     throughout(LEASE + Duration::from_secs(1), || assert!(!cluster.nodes[1].is_ready()));
     cluster.pairs.commit(&open);

@@ -48,6 +48,8 @@ const backEnds = (/** @type {T.BackEnds} */ cluster, /** @type {boolean} */ refu
   ['Journal', html`<span class="age"><span class=${refused ? 'bad-text figure' : 'figure'}>${size(cluster.journal_bytes)}</span><${Meter} share=${cluster.journal_bytes / cluster.journal_limit_bytes} late=${refused} label="Journal used" /><span class="dim">of ${size(cluster.journal_limit_bytes)}</span></span>`, 'the newest changes, in the database; near the limit records are refused'],
   ['Written', `${size(cluster.database_bytes)} through the database, ${size(cluster.bulk_bytes)} straight to the bucket`, cluster.bulk_fallbacks > 0 ? `by this leader; large appends fell back to the database ${counted(cluster.bulk_fallbacks, 'time')}` : 'by this leader'],
   ['Last checkpoint', cluster.checkpoint_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.checkpoint_unix_ms)} ago`, 'the bucket has everything up to then'],
+  ['Last sign of life', cluster.sign_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.sign_unix_ms)} ago`, 'in the bucket, where it keeps a restore from taking this cluster'],
+  cluster.rescue_unix_ms !== null && ['Last rescue', `${lasting(now() - cluster.rescue_unix_ms)} ago`, 'the database was away, so this leader saved its state to the bucket'],
   ["Leader's cache", `${size(cluster.cache_bytes)} of ${size(cluster.cache_limit_bytes)}`, `${counted(cluster.cache_misses, 'read')} needed a download`],
   cluster.lost_pieces > 0 && ['Lost objects', html`<span class="bad-text">${counted(cluster.lost_pieces, 'download')} failed</span>`, 'an object in the bucket is missing or wrong'],
 ];

@@ -10,6 +10,9 @@ use crate::store::cluster::backend::{Identity, Objects, Unavailable};
 use crate::store::cluster::members::halted_advice;
 
 const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
+const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be running \
+    on another database. Only if its database is lost, stop its brokers and run `oncelog cluster restore`, which refuses \
+    while a leader lives. To start a new cluster from a copy, add --into";
 pub(super) const AWAITS_STANDBY: &str =
     "every commit waits for a standby that is not connected: start it, or check synchronous_standby_names";
 
@@ -29,10 +32,7 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
         None if folders.is_empty() => {
             report.ok("it is empty like the database, so the first broker creates the cluster")
         }
-        None => report.fail(
-            "it is not empty, but the database is",
-            "check cluster.database; if the database was lost, run `oncelog cluster restore`".to_owned(),
-        ),
+        None => report.fail("it is not empty, but the database is", EMPTY_DATABASE.to_owned()),
         Some(_) => report.fail(
             "it has no checkpoint of the database's cluster",
             "the bucket does not hold the cluster of this database: check cluster.bucket and its prefix".to_owned(),

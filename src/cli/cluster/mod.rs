@@ -5,6 +5,7 @@ mod checks;
 pub mod lead;
 mod moving;
 mod patience;
+mod restore;
 mod status;
 
 use std::io::{self, Write};
@@ -13,17 +14,17 @@ use std::path::Path;
 use clap::{Args, Subcommand};
 
 use super::doctor::{DoctorError, Report};
-use super::{size, values};
 use crate::cli::progress::Display;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::http::admin_client::AdminPort;
 use crate::server::BackEnds;
-use crate::store::cluster::{Progress, RestoreRequest, Setup, leave, restore};
+use crate::store::cluster::{Progress, Setup};
 use crate::store::dir_lock::DirLock;
 use crate::store::names::CACHE;
 pub(in crate::cli) use checks::check;
 use moving::{Adopt, Export};
+use restore::{Restore, run_leave};
 
 /// The folder of a command's cache in `data_dir` has this name and the process id.
 const CACHE_PREFIX: &str = "restore.";
@@ -52,7 +53,7 @@ pub enum ClusterCommand {
     Restore(Restore),
     /// Halt the cluster and move all that its database has to the bucket, before a restore into another database
     Leave {
-        /// Go on although objects are missing
+        /// Go on although objects are missing, and without looking for a leader on another database
         #[arg(long)]
         force: bool,
     },
@@ -60,16 +61,6 @@ pub enum ClusterCommand {
     Adopt(Adopt),
     /// Write a backup of the cluster, from which a single node can start
     Export(Export),
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Restore {
-    /// Go back to the last saved state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
-    #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
-    pub at: Option<i64>,
-    /// Go on although the newest checkpoint is less than two minutes old, or objects are missing
-    #[arg(long)]
-    pub force: bool,
 }
 
 /// Takes an admin port and the operator's name.
@@ -92,7 +83,7 @@ impl Cluster {
             }
             None => status::show(config, false),
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
-            Some(ClusterCommand::Restore(args)) => args.run(config),
+            Some(ClusterCommand::Restore(args)) => return args.run(config, out),
             Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
             Some(ClusterCommand::Adopt(args)) => args.run(config),
             Some(ClusterCommand::Export(args)) => args.run(config),
@@ -150,42 +141,5 @@ fn remove_stale_caches(data_dir: &Path) {
         {
             remove_cache(&dir);
         }
-    }
-}
-
-fn request(config: &Config, at_wall_ms: Option<i64>, force: bool) -> RestoreRequest {
-    let (lease_ms, checkpoint_interval_ms) =
-        (config.cluster.lease_ms.unsigned_abs(), config.cluster.checkpoint_interval_ms);
-    RestoreRequest { at_wall_ms, force, lease_ms, checkpoint_interval_ms }
-}
-
-fn run_leave(config: &Config, force: bool) -> Result<String, String> {
-    let request = request(config, None, force);
-    let id = with_cache(config, |setup, progress| leave(setup, request, progress).map_err(|error| error.to_string()))?;
-    Ok(format!(
-        "Cluster {id} is halted, and the bucket has all of it. Set cluster.database to an empty database, and run `oncelog \
-         cluster restore --force`.\n"
-    ))
-}
-
-impl Restore {
-    fn run(&self, config: &Config) -> Result<String, String> {
-        let request = request(config, self.at, self.force);
-        let restored =
-            with_cache(config, |setup, progress| restore(setup, request, progress).map_err(|error| error.to_string()))?;
-        let extent = match restored.has_journal {
-            true => "with all that the database still had".to_owned(),
-            false => format!("as of {}", timestamp(restored.wall_ms)),
-        };
-        let lost = match restored.missing_objects {
-            0 => String::new(),
-            count => format!(" The bucket lacks {count} of its objects, whose records cannot be read."),
-        };
-        let undo = restored.undo_wall_ms.map(|at| format!(" To undo this, restore with --at {}.", timestamp(at)));
-        let lost = lost + &undo.unwrap_or_default();
-        let (id, bytes) = (restored.cluster_id, size::decimal(restored.live_bytes));
-        Ok(format!(
-            "Restored cluster {id} {extent}: {bytes}.{lost} Start its brokers; those that are waiting go on by themselves.\n"
-        ))
     }
 }

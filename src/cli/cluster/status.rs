@@ -79,6 +79,10 @@ struct Stored {
     live_bytes: u64,
     stored_bytes: u64,
     missing_objects: usize,
+    /// When a leader last gave a sign of life, by its own clock.
+    sign_unix_ms: Option<i64>,
+    /// The time of a state beyond the newest checkpoint that a leader has saved without its database.
+    rescue_unix_ms: Option<i64>,
 }
 
 pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
@@ -92,7 +96,7 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     if usage.as_ref().zip(database.as_ref()).is_some_and(|(usage, database)| usage.lacks_checkpoint_of(database.last)) {
         problems.push(LACKS_CHECKPOINT.to_owned());
     }
-    let bucket = own.zip(usage).and_then(|(own, usage)| noted(stored(&own, usage), &mut problems));
+    let bucket = own.zip(usage).and_then(|(own, usage)| noted(stored(&own, usage, &mut problems), &mut problems));
     if database.is_none() && bucket.is_none() {
         return Err(problems.join("; "));
     }
@@ -133,11 +137,13 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
     Ok((identity.id, database))
 }
 
-fn stored(bucket: &Bucket, usage: BucketUsage) -> Result<Stored, Unavailable> {
+fn stored(bucket: &Bucket, usage: BucketUsage, problems: &mut Vec<String>) -> Result<Stored, Unavailable> {
     let BucketUsage { checkpoints, live_bytes, stored_bytes, missing } = usage;
     let before_deletions_unix_ms = bucket.times_before_deletions(&checkpoints)?;
     let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
-    Ok(Stored { checkpoints_unix_ms, before_deletions_unix_ms, live_bytes, stored_bytes, missing_objects: missing })
+    let sign_unix_ms = noted(bucket.last_sign(), problems).flatten().map(|sign| sign.wall_ms);
+    let rescue_unix_ms = noted(bucket.rescued_wall_ms(), problems).flatten();
+    Ok(Stored { checkpoints_unix_ms, before_deletions_unix_ms, live_bytes, stored_bytes, missing_objects: missing, sign_unix_ms, rescue_unix_ms })
 }
 
 impl Status {
@@ -173,6 +179,12 @@ impl Status {
                     size::decimal(*live_bytes)
                 ),
             );
+        }
+        if let Some(wall_ms) = self.bucket.as_ref().and_then(|bucket| bucket.sign_unix_ms) {
+            row("sign", format!("a leader was alive at {}", timestamp(wall_ms)));
+        }
+        if let Some(wall_ms) = self.bucket.as_ref().and_then(|bucket| bucket.rescue_unix_ms) {
+            row("rescue", format!("a leader has saved all that was acknowledged up to {}", timestamp(wall_ms)));
         }
         self.problems.iter().for_each(|problem| row("problem", problem.clone()));
         table(&rows)

@@ -41,6 +41,8 @@ fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) 
         "cache_misses": counts.misses,
         "lost_pieces": counts.lost_pieces,
         "checkpoint_unix_ms": counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
+        "sign_unix_ms": counts.sign_wall_ms,
+        "rescue_unix_ms": counts.rescue_wall_ms,
     })
 }
 

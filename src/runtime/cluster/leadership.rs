@@ -1,7 +1,7 @@
 //! What a running broker knows about its lead, and the work that keeps it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -56,6 +56,8 @@ pub struct Leadership {
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     lease_alarm: LeaseAlarm,
+    /// The last group of the last rescue.
+    saved_group: AtomicI64,
     settling: Settling,
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
@@ -76,6 +78,7 @@ impl Leadership {
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             lease_alarm: LeaseAlarm::default(),
+            saved_group: AtomicI64::new(0),
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
@@ -246,13 +249,23 @@ impl Leadership {
         self.problem_of(upkeep).lock().clone()
     }
 
+    /// Whether a rescue has the last confirmed group.
+    pub(super) fn is_saved(&self) -> bool {
+        self.saved_group.load(Ordering::Relaxed) >= self.writer.position()
+    }
+
+    pub(super) fn note_saved(&self, group: i64) {
+        self.saved_group.store(group, Ordering::Relaxed);
+    }
+
     /// Why the broker cannot serve, if it cannot.
     pub fn outage(&self) -> Option<String> {
         if self.membership.is_resigning() {
             return Some(RESIGNING.to_owned());
         }
         let why = || self.writer.outage().unwrap_or_else(|| "it does not confirm commits".to_owned());
-        self.is_cut_off().then(|| format!("this broker is cut off from the database: {}", why()))
+        let saved = if self.is_saved() { "; all that it has confirmed is saved in the bucket" } else { "" };
+        self.is_cut_off().then(|| format!("this broker is cut off from the database: {}{saved}", why()))
     }
 
     /// Returns the warnings for the operator.

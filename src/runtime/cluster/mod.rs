@@ -6,6 +6,7 @@
 //! - [`Uploads`] gathers a leader's bulk appends into objects.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
+//! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
 
 mod candidate;
 mod checkpointer;
@@ -14,7 +15,9 @@ mod leadership;
 mod log_follower;
 mod membership;
 mod metered;
+mod rescuer;
 mod settling;
+mod signing;
 mod uploads;
 mod warming;
 
@@ -29,6 +32,8 @@ pub use leadership::{Leadership, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
 pub use metered::{metered_journal, metered_objects};
+pub use rescuer::Rescuer;
+pub use signing::Signing;
 pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
@@ -101,6 +106,8 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         lost_pieces: counts.lost_pieces,
         resent_groups: counts.resent_groups,
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
+        sign_wall_ms: counts.sign_wall_ms,
+        rescue_wall_ms: counts.rescue_wall_ms,
     });
     if let Some(roster) = roster {
         membership.set_members(roster);

@@ -1,5 +1,5 @@
-//! The objects of one cluster: `ID/data/…` holds pieces, `ID/checkpoints/…` manifests, and `ID/tails/…` the groups
-//! before a deletion. No object ever changes.
+//! The objects of one cluster: `ID/data/…` holds pieces, `ID/checkpoints/…` and `ID/rescues/…` manifests, `ID/tails/…` the
+//! groups before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
 
 use std::sync::Arc;
 
@@ -8,9 +8,12 @@ use bytes::Bytes;
 use super::backend::{Objects, Position, Unavailable};
 use super::format::{ObjectName, Piece, Retained, is_damage, numbers};
 use super::manifest::Manifest;
-use super::spans::length;
+use super::signs::Sign;
 use super::tails::{TailName, reaches};
 use crate::store::StoreError;
+
+const CHECKPOINTS: &str = "checkpoints";
+const RESCUES: &str = "rescues";
 
 #[derive(Clone)]
 pub struct Bucket {
@@ -39,6 +42,10 @@ impl BucketUsage {
     }
 }
 
+fn position_text(at: &Position) -> String {
+    format!("{:020}-{:020}-{:020}", at.number, at.writer, at.lap)
+}
+
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
         Self { objects, id: id.to_owned() }
@@ -52,8 +59,12 @@ impl Bucket {
         format!("{}/data/{name}", self.id)
     }
 
-    pub(super) fn manifest_name(&self, at: &Position) -> String {
-        format!("{}/checkpoints/{:020}-{:020}-{:020}", self.id, at.number, at.writer, at.lap)
+    pub(super) fn checkpoint_name(&self, at: &Position) -> String {
+        self.manifest_name(CHECKPOINTS, at)
+    }
+
+    fn manifest_name(&self, folder: &str, at: &Position) -> String {
+        format!("{}/{folder}/{}", self.id, position_text(at))
     }
 
     fn draft_name(&self) -> String {
@@ -76,6 +87,71 @@ impl Bucket {
 
     pub(super) fn end_draft(&self) -> Result<(), Unavailable> {
         self.objects.delete(&[self.draft_name()])
+    }
+
+    fn left_name(&self) -> String {
+        format!("{}/left", self.id)
+    }
+
+    /// Notes that the checkpoint `at` has all that the cluster's halted database had.
+    pub(super) fn note_leaving(&self, at: Position) -> Result<(), Unavailable> {
+        self.objects.put(&self.left_name(), position_text(&at).into())
+    }
+
+    pub(super) fn has_left_at(&self, at: Position) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.left_name(), None)?.is_some_and(|noted| noted == position_text(&at)))
+    }
+
+    pub(super) fn forget_leaving(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.left_name()])
+    }
+
+    fn copying_name(&self) -> String {
+        format!("{}/copying", self.id)
+    }
+
+    /// Notes whose objects this folder gets, so that an interrupted copy can go on.
+    pub(super) fn begin_copy_of(&self, original: &Self) -> Result<(), Unavailable> {
+        self.objects.put(&self.copying_name(), original.id.clone().into())
+    }
+
+    pub(super) fn is_copy_of(&self, original: &Self) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.copying_name(), None)?.is_some_and(|noted| noted == original.id))
+    }
+
+    pub(super) fn end_copy(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.copying_name()])
+    }
+
+    fn sign_name(&self, name: &ObjectName) -> String {
+        format!("{}/signs/{name}", self.id)
+    }
+
+    pub(super) fn put_sign(&self, name: ObjectName, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.sign_name(&name), bytes)
+    }
+
+    /// Returns the names of all signs. The last is the last leader's newest.
+    pub(super) fn signs(&self) -> Result<Vec<ObjectName>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/signs", self.id))?;
+        Ok(listed.iter().filter_map(|object| ObjectName::parse(&object.name)).collect())
+    }
+
+    /// Returns the last leader's newest sign. A damaged one counts as none, which makes a restore more careful.
+    pub fn last_sign(&self) -> Result<Option<Sign>, StoreError> {
+        let mut replaced = None;
+        while let Some(name) = self.signs()?.pop().filter(|name| Some(*name) != replaced) {
+            match self.objects.get(&self.sign_name(&name), None)?.map(|bytes| Sign::decode(&bytes, name)) {
+                Some(Err(error)) if is_damage(&error) => break,
+                Some(decoded) => return decoded.map(Some),
+                None => replaced = Some(name),
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn delete_signs(&self, names: &[ObjectName]) -> Result<(), Unavailable> {
+        self.objects.delete(&names.iter().map(|name| self.sign_name(name)).collect::<Vec<String>>())
     }
 
     /// Loads the newest of `positions` for which neither the manifest nor `load` finds damage, or reports the damage of the
@@ -132,14 +208,38 @@ impl Bucket {
 
     /// Returns the positions of all manifests, oldest first.
     pub fn manifests(&self) -> Result<Vec<Position>, Unavailable> {
-        let listed = self.objects.list(&format!("{}/checkpoints", self.id))?;
+        self.positions(CHECKPOINTS)
+    }
+
+    /// Returns the positions of all rescues, oldest first.
+    pub fn rescues(&self) -> Result<Vec<Position>, Unavailable> {
+        self.positions(RESCUES)
+    }
+
+    fn positions(&self, folder: &str) -> Result<Vec<Position>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/{folder}", self.id))?;
         let positions = listed.iter().filter_map(|object| numbers(&object.name));
         Ok(positions.map(|[number, writer, lap]| Position { number, writer, lap }).collect())
     }
 
-    /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
     pub(super) fn manifest(&self, at: Position) -> Result<Manifest, StoreError> {
-        let name = self.manifest_name(&at);
+        self.manifest_in(CHECKPOINTS, at)
+    }
+
+    pub(super) fn rescue(&self, at: Position) -> Result<Manifest, StoreError> {
+        self.manifest_in(RESCUES, at)
+    }
+
+    /// Returns the time of the newest rescue, if it is beyond the newest checkpoint.
+    pub fn rescued_wall_ms(&self) -> Result<Option<i64>, StoreError> {
+        let newest = self.manifests()?.pop().unwrap_or_default();
+        let Some(at) = self.rescues()?.pop().filter(|at| at.number > newest.number) else { return Ok(None) };
+        Ok(self.rescue(at)?.checkpoints.last().map(|own| own.wall_ms))
+    }
+
+    /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
+    fn manifest_in(&self, folder: &str, at: Position) -> Result<Manifest, StoreError> {
+        let name = self.manifest_name(folder, &at);
         let bytes = self.objects.get(&name, None)?;
         Manifest::decode(
             &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
@@ -148,11 +248,19 @@ impl Bucket {
     }
 
     pub(super) fn put_manifest(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
-        self.objects.put(&self.manifest_name(&at), manifest.encode(at))
+        self.objects.put(&self.manifest_name(CHECKPOINTS, &at), manifest.encode(at))
+    }
+
+    pub(super) fn put_rescue(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(RESCUES, &at), manifest.encode(at))
+    }
+
+    pub(super) fn delete_rescues(&self, positions: &[Position]) -> Result<(), Unavailable> {
+        self.objects.delete(&positions.iter().map(|at| self.manifest_name(RESCUES, at)).collect::<Vec<String>>())
     }
 
     pub(super) fn delete_manifests(&self, positions: &[Position]) -> Result<(), Unavailable> {
-        self.objects.delete(&positions.iter().map(|at| self.manifest_name(at)).collect::<Vec<String>>())
+        self.objects.delete(&positions.iter().map(|at| self.manifest_name(CHECKPOINTS, at)).collect::<Vec<String>>())
     }
 
     pub(super) fn tail_name(&self, name: &TailName) -> String {
@@ -189,7 +297,7 @@ impl Bucket {
         data.iter().for_each(|(name, _)| _ = named.remove(name));
         Ok(BucketUsage {
             checkpoints: manifest.checkpoints.clone(),
-            live_bytes: manifest.pieces().map(|span| length(&span.range)).sum(),
+            live_bytes: manifest.live_bytes(),
             stored_bytes: data.iter().map(|(_, bytes)| bytes).sum(),
             missing: named.len(),
         })

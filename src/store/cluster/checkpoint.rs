@@ -1,7 +1,7 @@
 //! A checkpoint copies the state at one position to the bucket, so that the journal before it can be trimmed.
 //!
 //! 1. **Cut.** Under the lock of the state, mark the queue, list the files, and hold the chunks that no piece covers.
-//!    Then bring the replica to that point and copy it within the cache.
+//!    Once the cut is confirmed, bring the replica to that point and copy it within the cache.
 //! 2. **Upload** the held bytes, also those of files that were removed meanwhile, and send a `Stored` entry for each piece.
 //! 3. **Confirm** those entries, and only then upload the manifest. Every broker past them names the same objects, whether
 //!    it has started from this manifest or not. Garbage collection relies on that.
@@ -33,7 +33,7 @@ use crate::store::names::META;
 use crate::store::{StoreError, parallel};
 
 /// How many objects one step uploads side by side. Each is in memory meanwhile.
-const UPLOADS: usize = if IS_SMALL { 1 } else { 3 };
+pub(super) const UPLOADS: usize = if IS_SMALL { 1 } else { 3 };
 
 /// A checkpoint under way. A leader runs one at a time.
 pub struct Checkpoint {
@@ -56,14 +56,14 @@ pub struct Finished {
 }
 
 /// A range of a file that becomes a piece.
-struct Part {
+pub(super) struct Part {
     /// The file's index in the manifest, or `None` for `meta.db`.
-    file: Option<usize>,
-    range: Range<u64>,
-    from: Origin,
+    pub(super) file: Option<usize>,
+    pub(super) range: Range<u64>,
+    pub(super) from: Origin,
 }
 
-enum Origin {
+pub(super) enum Origin {
     Held(Spans<Local>),
     /// An object that is mostly unused.
     Piece(Piece),
@@ -82,7 +82,7 @@ impl Part {
     }
 }
 
-fn unreadable(error: io::Error) -> StoreError {
+pub(super) fn unreadable(error: io::Error) -> StoreError {
     StoreError::from_write("a checkpoint", &error)
 }
 
@@ -96,11 +96,12 @@ impl Checkpoint {
         let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
         let mut floor = ObjectName::default();
         let mut wall_ms = 0;
-        let (manifest, objects) = cut(&writer.mirror, &mut |state| {
+        let mut at_cut = |state: &mut State| {
             state.queue.push(None);
             floor = writer.floor();
             wall_ms = state.queue.time_of_next(writer.mirror.now().wall_ms);
-        })?;
+        };
+        let (manifest, objects) = cut(&writer.mirror, &mut at_cut, &|| writer.confirm())?;
         Ok(Self { manifest, floor, wall_ms, cut_before, objects })
     }
 
@@ -175,19 +176,27 @@ impl Checkpoint {
         mirror.state.lock().send(Entry::Checkpoints(checkpoints.clone())).map_err(unreadable)?;
         mirror.forget_upload();
         writer.confirm()?;
-        Ok(Finished { at, checkpoints, live_bytes: self.manifest.pieces().map(|span| length(&span.range)).sum() })
+        Ok(Finished { at, checkpoints, live_bytes: self.manifest.live_bytes() })
     }
 }
 
 /// Returns the manifest without the new pieces, and the contents of their objects, the first one last. `at_cut` runs under
 /// the lock of the state.
-fn cut(mirror: &Mirror, at_cut: &mut dyn FnMut(&mut State)) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
-    let mut replica = mirror.replica.lock();
+fn cut(
+    mirror: &Mirror,
+    at_cut: &mut dyn FnMut(&mut State),
+    confirm: &dyn Fn() -> Result<(), StoreError>,
+) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
     let mut state = mirror.state.lock();
     at_cut(&mut state);
-    let commits = state.take_unfolded();
+    state.mark_cut();
     let (mut manifest, mut parts, small) = list_files(&state);
     drop(state);
+    // The replica gets only confirmed commits, because a rescue cannot undo the others.
+    confirm()?;
+    let mut replica = mirror.replica.lock();
+    let commits = mirror.state.lock().take_commits_of_cut();
+    let commits = commits.ok_or_else(|| StoreError::Busy("the replica has passed the cut".to_owned()))?;
     replica.apply(&commits)?;
     replica.verify()?;
     let meta = copy_meta(mirror).map_err(unreadable)?;
@@ -207,7 +216,7 @@ fn cut(mirror: &Mirror, at_cut: &mut dyn FnMut(&mut State)) -> Result<(Manifest,
 
 /// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
 pub(super) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
-    let (mut manifest, objects) = cut(mirror, &mut |_| {})?;
+    let (mut manifest, objects) = cut(mirror, &mut |_| {}, &|| Ok(()))?;
     for (counter, parts) in (first.counter..).zip(objects.iter().rev()) {
         for (file, piece) in upload(mirror, ObjectName { counter, ..first }, parts)? {
             let listed = file.and_then(|file| manifest.files.get_mut(file));
@@ -274,7 +283,7 @@ fn list_files(state: &State) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
 }
 
 /// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded.
-fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
+pub(super) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
     let cache = &mirror.cache;
     let file = cache.disk.open(Path::new(META)).map_err(|error| cache.failed(error))?;
     let size = file.size().map_err(|error| cache.failed(error))?;
@@ -313,7 +322,7 @@ fn repacked(manifest: &mut Manifest, new: &[Part]) -> Vec<Part> {
 }
 
 /// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
-fn upload(mirror: &Mirror, name: ObjectName, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+pub(super) fn upload(mirror: &Mirror, name: ObjectName, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
     let bucket = &mirror.bucket;
     let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
     let (mut source, mut included): (Option<(ObjectName, Option<Bytes>)>, Vec<&Part>) = (None, Vec::new());

@@ -14,7 +14,7 @@ use super::members::{DRAFT, halted_advice};
 use super::mirror::Mirror;
 use super::node::{Node, Source};
 use super::packing::OBJECT_BYTES;
-use super::restore::{RestoreRequest, choose, refused};
+use super::restore::{choose, refused};
 use super::{Progress, Setup};
 use crate::store::disk::{Disk, File};
 use crate::store::meta::Replica;
@@ -82,7 +82,7 @@ fn at_checkpoint(setup: &Setup, at_wall_ms: Option<i64>) -> Result<(Arc<Mirror>,
     let folders = setup.objects.folders()?;
     let [id] = folders.as_slice() else { return refused("the prefix in cluster.bucket is not that of one cluster") };
     let bucket = Bucket::new(Arc::clone(&setup.objects), id);
-    let choice = choose(&bucket, RestoreRequest { at_wall_ms, force: true, ..RestoreRequest::default() })?;
+    let choice = choose(&bucket, at_wall_ms)?;
     Ok((Arc::new(choice.moment.load(setup, &bucket, choice.manifest)?), choice.moment.wall_ms))
 }
 

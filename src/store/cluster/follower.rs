@@ -138,7 +138,12 @@ impl Follower {
 
     /// Returns the state with all groups that were read, although a fail-over can still lose the last of them.
     pub(super) fn into_last_read(mut self) -> Result<Arc<Mirror>, StoreError> {
-        self.apply_up_to(i64::MAX).map(|()| self.mirror)
+        self.apply_all_read().map(|()| self.mirror)
+    }
+
+    /// Only a command may do this, because a fail-over can still lose the last groups.
+    pub(super) fn apply_all_read(&mut self) -> Result<(), StoreError> {
+        self.apply_up_to(i64::MAX)
     }
 
     /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.
@@ -299,11 +304,15 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
         identity = journal.identity()?;
     }
     match identity {
-        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::new(Arc::clone(&setup.objects), &identity.id)),
-        Some(_) => Err(StoreError::Busy("the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned())),
+        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => {
+            Ok(Bucket::new(Arc::clone(&setup.objects), &identity.id))
+        }
+        Some(_) => Err(StoreError::Busy(
+            "the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned(),
+        )),
         None => Err(StoreError::Busy(
-            "the database is empty, but the bucket is not. Check cluster.database. If the database was lost, run `oncelog \
-             cluster restore`; for a new cluster, choose an empty prefix in cluster.bucket"
+            "the database is empty, but the bucket is not. Check cluster.database. If the database was lost, stop its \
+             brokers and run `oncelog cluster restore`; for a new cluster, choose an empty prefix in cluster.bucket"
                 .to_owned(),
         )),
     }

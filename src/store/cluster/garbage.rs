@@ -2,6 +2,8 @@
 //!
 //! An object is garbage if it is below the oldest checkpoint's floor, and neither that checkpoint nor a root names it. No
 //! retained or later state can name it then, so even a deposed leader may finish a collection.
+//!
+//! A rescue beyond the newest checkpoint is such a later state, and the others are garbage. So are all signs but the last.
 
 use super::checkpoint::Finished;
 use super::format::{ObjectName, Retained};
@@ -78,11 +80,17 @@ impl Finished {
         }
         let is_dropped = |number: i64| number < self.at.number && !retained.contains(&number);
         manifests.retain(|at| is_dropped(at.number));
+        let mut rescues = bucket.rescues()?;
+        rescues.retain(|at| at.number <= self.at.number || is_in(Bug::LatestRescueCollected));
         // The manifests go first, so that every one that is there has its objects.
         bucket.delete_manifests(&manifests)?;
         let (old_tails, tails): (Vec<_>, Vec<_>) =
             bucket.tails()?.into_iter().partition(|(name, _)| is_dropped(name.base));
         bucket.delete_tails(&old_tails.iter().map(|(name, _)| *name).collect::<Vec<TailName>>())?;
+        bucket.delete_rescues(&rescues)?;
+        let mut signs = bucket.signs()?;
+        signs.pop();
+        bucket.delete_signs(&signs)?;
         let is_garbage = |(name, _): &(ObjectName, u64)| {
             (*name < oldest.floor || is_in(Bug::CollectedAboveFloor)) && !named.contains(name)
         };

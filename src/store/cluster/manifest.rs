@@ -8,7 +8,7 @@ use super::backend::Position;
 use super::format::{
     FileNumber, ObjectName, Piece, Retained, decode_list, decode_retained, encode_retained, seal, unseal,
 };
-use super::spans::{Span, Spans};
+use super::spans::{Span, Spans, length};
 use crate::engine::SortedSet;
 use crate::engine::fields::{Reader, Writer};
 use crate::store::StoreError;
@@ -95,6 +95,11 @@ impl Manifest {
 
     pub(super) fn pieces(&self) -> impl Iterator<Item = &Span<Piece>> {
         self.files.iter().flat_map(|file| file.pieces.all()).chain(self.meta.all())
+    }
+
+    /// The size of all pieces.
+    pub(super) fn live_bytes(&self) -> u64 {
+        self.pieces().map(|span| length(&span.range)).sum()
     }
 
     pub(super) fn objects(&self) -> SortedSet<ObjectName> {

@@ -175,6 +175,14 @@ impl MemJournal {
         positions
     }
 
+    /// Returns an independent database with the same contents and no faults, as a backup of it would have.
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        let copy =
+            Database { faults: VecDeque::new(), late: Vec::new(), is_away: false, ..self.database.lock().clone() };
+        Self { database: Arc::new(Mutex::new(copy)), ..Self::default() }
+    }
+
     /// Drops the cluster, as an operator drops its database.
     pub fn clear(&self) {
         let mut database = self.database.lock();

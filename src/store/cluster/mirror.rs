@@ -3,7 +3,7 @@
 use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
@@ -15,6 +15,7 @@ use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
 use super::tails::Deletion;
+use super::unconfirmed::Unconfirmed;
 use super::view::is_segment;
 use super::witness::Witness;
 use super::writer::Queue;
@@ -50,11 +51,14 @@ pub(super) struct State {
     /// The commits that the replica lacks.
     unfolded: Vec<Vec<u8>>,
     pub(super) unfolded_bytes: usize,
+    /// How many of them are before a checkpoint's cut that waits to be confirmed.
+    before_cut: Option<usize>,
     pub(super) checkpoints: Vec<Retained>,
     /// The newest one that this broker has applied or formed.
     pub(super) last_deletion: Option<Deletion>,
     /// The leader's entries that are in no group yet. They are queued under the same lock as they are applied.
     pub(super) queue: Queue,
+    pub(super) unconfirmed: Unconfirmed,
 }
 
 #[derive(Default)]
@@ -66,6 +70,11 @@ pub(super) struct Counters {
     pub(super) kept_bytes: AtomicU64,
     /// How many followed entries may have changed which segments a log has, or have truncated a file.
     pub(super) reshapes: AtomicU64,
+    /// Whether an entry could not be applied, through no fault of this machine.
+    has_bad_entry: AtomicBool,
+    /// The times of this leader's last sign and of the state that it has rescued, or 0.
+    pub(super) sign_wall_ms: AtomicI64,
+    pub(super) rescue_wall_ms: AtomicI64,
 }
 
 /// What a mirror can tell without I/O.
@@ -79,6 +88,10 @@ pub struct Counts {
     /// Confirmed groups that the database had lost, and that were appended again.
     pub resent_groups: u64,
     pub last_checkpoint: Option<Retained>,
+    /// When this leader last gave a sign of life.
+    pub sign_wall_ms: Option<i64>,
+    /// The time of the last state that this leader has saved without its database.
+    pub rescue_wall_ms: Option<i64>,
 }
 
 impl State {
@@ -95,9 +108,26 @@ impl State {
         self.directory.apply(entry)
     }
 
-    pub(super) fn take_unfolded(&mut self) -> Vec<Vec<u8>> {
-        self.unfolded_bytes = 0;
-        std::mem::take(&mut self.unfolded)
+    /// Takes all that the replica may get. On a follower, every commit is confirmed.
+    pub(super) fn take_confirmed_commits(&mut self) -> Vec<Vec<u8>> {
+        self.take_commits(self.unfolded.len().saturating_sub(self.unconfirmed.commits))
+    }
+
+    /// Keeps [`Mirror::tidy`] from folding, so that the replica can be brought to exactly this point later.
+    pub(super) fn mark_cut(&mut self) {
+        self.before_cut = Some(self.unfolded.len());
+    }
+
+    /// Returns `None` if somebody else has needed the replica since the cut.
+    pub(super) fn take_commits_of_cut(&mut self) -> Option<Vec<Vec<u8>>> {
+        self.before_cut.map(|count| self.take_commits(count))
+    }
+
+    fn take_commits(&mut self, count: usize) -> Vec<Vec<u8>> {
+        self.before_cut = None;
+        let commits: Vec<Vec<u8>> = self.unfolded.drain(..count).collect();
+        self.unfolded_bytes -= commits.iter().map(Vec::len).sum::<usize>();
+        commits
     }
 }
 
@@ -133,8 +163,12 @@ impl Mirror {
 
     /// Applies an entry of another writer.
     pub(super) fn follow(&self, entry: &Entry) -> Result<(), StoreError> {
-        let broken =
-            |error| StoreError::Broken(format!("an entry of the cluster's journal cannot be applied: {error}"));
+        let broken = |error: std::io::Error| {
+            if self.cache.check().is_ok() && matches!(StoreError::from_write("", &error), StoreError::Broken(_)) {
+                self.counters.has_bad_entry.store(true, Ordering::Relaxed);
+            }
+            StoreError::Broken(format!("an entry of the cluster's journal cannot be applied: {error}"))
+        };
         if let Entry::Write { file, at, bytes, .. } = entry {
             let node = self.state.lock().directory.node(*file).cloned();
             match node {
@@ -148,12 +182,18 @@ impl Mirror {
         self.state.lock().apply(entry).map_err(broken)
     }
 
+    /// Whether the journal has an entry at which every broker fails, as this one has.
+    pub(super) fn has_met_a_bad_entry(&self) -> bool {
+        self.counters.has_bad_entry.load(Ordering::Relaxed) || self.replica.lock().has_met_a_bad_commit()
+    }
+
     /// Folds commits into the replica, evicts chunks and removes unused ones, as far as each is due. Call it often.
     pub fn tidy(&self) -> Result<(), StoreError> {
         // A checkpoint that has the replica folds them itself.
         if let Some(mut replica) = self.replica.try_lock() {
             let mut state = self.state.lock();
-            let commits = if state.unfolded_bytes >= FOLD_BYTES { state.take_unfolded() } else { Vec::new() };
+            let is_due = state.unfolded_bytes >= FOLD_BYTES && state.before_cut.is_none();
+            let commits = if is_due { state.take_confirmed_commits() } else { Vec::new() };
             drop(state);
             replica.apply(&commits)?;
         }
@@ -161,18 +201,18 @@ impl Mirror {
         self.cache.check()
     }
 
-    /// Runs `read` on the replica with all commits in it.
+    /// Runs `read` on the replica with all confirmed commits in it.
     pub(super) fn with_replica<T>(
         &self,
         read: impl FnOnce(&Replica) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let mut replica = self.replica.lock();
-        let commits = self.state.lock().take_unfolded();
+        let commits = self.state.lock().take_confirmed_commits();
         replica.apply(&commits)?;
         read(&replica)
     }
 
-    /// Returns all rows as they are now.
+    /// Returns all rows as far as they are confirmed.
     pub fn rows(&self) -> Result<LoadedRows, StoreError> {
         self.with_replica(Replica::load)
     }
@@ -234,12 +274,25 @@ impl Mirror {
         self.setup.timing.now()
     }
 
+    pub fn pause(&self, ms: u64) {
+        self.setup.timing.pause(ms);
+    }
+
     pub fn counts(&self) -> Counts {
         let Counters { misses, lost_pieces, resent_groups, .. } = &self.counters;
         let [misses, lost_pieces, resent_groups] =
             [misses, lost_pieces, resent_groups].map(|it| it.load(Ordering::Relaxed));
         let last_checkpoint = self.state.lock().checkpoints.last().copied();
-        Counts { cache_bytes: self.cache.bytes(), misses, lost_pieces, resent_groups, last_checkpoint }
+        let time = |wall_ms: &AtomicI64| Some(wall_ms.load(Ordering::Relaxed)).filter(|wall_ms| *wall_ms != 0);
+        Counts {
+            cache_bytes: self.cache.bytes(),
+            misses,
+            lost_pieces,
+            resent_groups,
+            last_checkpoint,
+            sign_wall_ms: time(&self.counters.sign_wall_ms),
+            rescue_wall_ms: time(&self.counters.rescue_wall_ms),
+        }
     }
 }
 

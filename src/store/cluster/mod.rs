@@ -17,6 +17,7 @@
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
 //! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
 //! | `tails` | Keeping the state before a topic's deletion, and going back to it |
+//! | `signs`, `rescue`, `unconfirmed` | What a leader leaves in the bucket for a restore: that it lives, and its confirmed state |
 //! | `adopt`, `export` | Moving a single node's files in and out |
 //!
 //! Nothing here starts a thread, except for parallel transfers. `runtime/cluster` says when each step is due.
@@ -43,10 +44,13 @@ mod mirror;
 mod node;
 mod packing;
 mod reading;
+mod rescue;
 mod restore;
 mod rows;
+mod signs;
 mod spans;
 mod tails;
+mod unconfirmed;
 mod view;
 mod warming;
 mod witness;
@@ -66,8 +70,10 @@ pub use follower::{Claimed, Follower, Polled};
 pub use format::{FORMAT, Retained};
 pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
-pub use restore::{RestoreRequest, Restored, leave, restore};
+pub use rescue::Rescue;
+pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into};
 pub use rows::ClusterRows;
+pub use signs::{Pace, Sign, Signer};
 pub use view::{Currency, VIEW_SETTINGS, View};
 pub use warming::Warmer;
 pub use writer::{DEPOSED, Writer, is_deposed};

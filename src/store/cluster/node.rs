@@ -25,7 +25,7 @@ pub(super) struct Node {
     pub(super) content: Mutex<Content>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Content {
     /// The length that was written.
     pub(super) size: u64,

@@ -216,9 +216,17 @@ impl Moment {
         }))
     }
 
+    /// Whether it lies after its base.
+    pub(super) fn has_tail(&self) -> bool {
+        !self.tail.is_empty()
+    }
+
     /// Builds the state in the command's cache, from the base's manifest.
     pub(super) fn load(&self, setup: &Setup, bucket: &Bucket, manifest: Manifest) -> Result<Mirror, StoreError> {
-        let mirror = Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?;
+        self.apply_tail(bucket, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?)
+    }
+
+    fn apply_tail(&self, bucket: &Bucket, mirror: Mirror) -> Result<Mirror, StoreError> {
         let mut end = self.base.at;
         for name in &self.tail {
             let damaged =
@@ -255,21 +263,38 @@ impl Moment {
         if self.tail.is_empty() {
             return Ok(base);
         }
-        empty_cache(setup).map_err(|error| StoreError::from_write("the cache in data_dir", &error))?;
         let missing_in_base = bucket.usage_of(&base)?.missing;
-        let mirror = self.load(setup, bucket, base)?;
-        // The list of that time names checkpoints that are gone.
-        mirror.state.lock().checkpoints.clear();
-        let manifest = upload_state(&mirror, ObjectName { claim, counter: 0, writer: setup.writer })?;
+        let manifest = self.upload(setup, bucket, bucket, base, claim)?;
         // The caller has judged the objects that the base lacks.
         if bucket.usage_of(&manifest)?.missing > missing_in_base {
             return Err(StoreError::Damaged("the bucket lacks objects of that time: choose an earlier one".to_owned()));
         }
         Ok(manifest)
     }
+
+    /// Does that with the tail in `from`, and uploads to `to`, which must have the base's objects.
+    pub(super) fn upload(
+        &self,
+        setup: &Setup,
+        from: &Bucket,
+        to: &Bucket,
+        base: Manifest,
+        claim: i64,
+    ) -> Result<Manifest, StoreError> {
+        empty_cache(setup)?;
+        let mirror = self.apply_tail(from, Mirror::load(setup.clone(), to.clone(), Some(base))?)?;
+        // The list of that time names checkpoints that are gone.
+        mirror.state.lock().checkpoints.clear();
+        upload_state(&mirror, ObjectName { claim, counter: 0, writer: setup.writer })
+    }
 }
 
-fn empty_cache(setup: &Setup) -> std::io::Result<()> {
+/// Makes the command's cache ready for another mirror.
+pub(super) fn empty_cache(setup: &Setup) -> Result<(), StoreError> {
+    remove_cached_files(setup).map_err(|error| StoreError::from_write("the cache in data_dir", &error))
+}
+
+fn remove_cached_files(setup: &Setup) -> std::io::Result<()> {
     let chunks = Path::new(CHUNKS);
     if setup.cache.exists(chunks)? {
         for name in setup.cache.list(chunks)? {

@@ -88,7 +88,7 @@ impl Mirror {
         if is_in(Bug::BucketTakenOnTrust) {
             return Vec::new();
         }
-        let manifest = self.last_checkpoint_at().map(|at| self.bucket.manifest_name(&at));
+        let manifest = self.last_checkpoint_at().map(|at| self.bucket.checkpoint_name(&at));
         let upload = self.witness.lock().upload.map(|name| self.bucket.data_name(&name));
         manifest.into_iter().chain(upload).collect()
     }

@@ -136,8 +136,10 @@ impl Queue {
 impl State {
     /// Applies an entry and queues it. An entry that cannot be applied is not queued.
     pub(super) fn send(&mut self, entry: Entry) -> io::Result<()> {
+        let before = self.before(&entry);
         self.apply(&entry)?;
         self.queue.push(Some(entry));
+        self.unconfirmed.add(self.queue.pushed, before);
         Ok(())
     }
 }
@@ -164,6 +166,16 @@ pub struct Writer {
     outage: Mutex<Option<String>>,
     /// Why this process appends nothing more.
     ended: OnceLock<String>,
+    fate: OnceLock<Fate>,
+}
+
+/// What a leader that has ended knows about its confirmed groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    /// The database has them, or a restore has replaced them.
+    HandedOn,
+    /// The cluster is halted or gone, so the database may lack them.
+    InDoubt,
 }
 
 struct Appender {
@@ -211,6 +223,7 @@ impl Writer {
             trimmed: None,
             last_cut: at,
         };
+        mirror.state.lock().unconfirmed.confirm(0, at, setup.timing.now().wall_ms);
         let names = Names { next: ObjectName { claim, counter: 0, writer: setup.writer }, open: SortedSet::new() };
         Arc::new(Self {
             appender: Mutex::new(appender),
@@ -226,6 +239,7 @@ impl Writer {
             appended_bytes: AtomicU64::new(0),
             outage: Mutex::new(None),
             ended: OnceLock::new(),
+            fate: OnceLock::new(),
             mirror,
         })
     }
@@ -281,6 +295,8 @@ impl Writer {
             self.filled_group.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
+        let wall_ms = self.mirror.now().wall_ms;
+        self.mirror.state.lock().unconfirmed.confirm(appender.confirmed.0, appender.chain.confirmed, wall_ms);
         self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
         self.renewed_mono_ms.store(began_mono_ms, Ordering::Relaxed);
         self.journal_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -299,8 +315,8 @@ impl Writer {
                 self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
                 return Ok(false);
             }
-            Resync::Overtaken | Resync::Trimmed => self.end(DEPOSED),
-            Resync::Ended(why) => self.end(&why),
+            Resync::Overtaken | Resync::Trimmed => self.end_with(Fate::HandedOn, DEPOSED),
+            Resync::Ended(why) => self.end_with(Fate::InDoubt, &why),
         }
         Ok(true)
     }
@@ -362,6 +378,9 @@ impl Writer {
     pub fn resign(&self) -> Result<(), StoreError> {
         self.mirror.state.lock().queue.push(Some(Entry::Resign));
         let confirmed = self.confirm();
+        if confirmed.is_ok() {
+            self.fate.get_or_init(|| Fate::HandedOn);
+        }
         self.end("this broker has resigned");
         confirmed
     }
@@ -394,6 +413,21 @@ impl Writer {
         self.ended.get_or_init(|| why.to_owned());
     }
 
+    fn end_with(&self, fate: Fate, why: &str) {
+        self.fate.get_or_init(|| fate);
+        self.end(why);
+    }
+
+    /// Whether the confirmed groups may now exist nowhere but in this process. `is_silent` says that the database has not
+    /// confirmed anything for a lease.
+    pub fn may_be_last_copy(&self, is_silent: bool) -> bool {
+        match self.fate.get() {
+            Some(Fate::HandedOn) => false,
+            Some(Fate::InDoubt) => true,
+            None => is_silent || self.outage().is_some(),
+        }
+    }
+
     /// Fails with `Broken` if the process must restart.
     pub fn check(&self) -> Result<(), StoreError> {
         self.ended.get().map_or_else(|| self.mirror.cache.check(), |why| Err(StoreError::Broken(why.clone())))
@@ -405,7 +439,7 @@ impl Writer {
         // A row that was withdrawn must not come back.
         self.ended.get().map_or(Ok(()), |why| Err(Unavailable::new(why.clone())))?;
         let roster = announce(&mut **control, &self.mirror.setup, (true, self.position()), condition)?;
-        roster.halted.iter().for_each(|reason| self.end(&halted_advice(reason)));
+        roster.halted.iter().for_each(|reason| self.end_with(Fate::InDoubt, &halted_advice(reason)));
         // What is appended during the call may be counted twice, but is never left out.
         let (counted, measured) = (self.journal_bytes(), control.bounds()?.bytes);
         self.journal_bytes.fetch_add(measured.wrapping_sub(counted), Ordering::Relaxed);

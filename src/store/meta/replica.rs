@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rusqlite::{Connection, OptionalExtension};
+use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use super::boot::{create_tables, open_file, ranges};
 use super::checksum::{Checksum, unreadable};
@@ -24,6 +24,7 @@ use crate::store::names::META;
 pub struct Replica {
     db: Connection,
     checksum: Checksum,
+    has_bad_commit: bool,
 }
 
 /// What a new leader starts from.
@@ -53,6 +54,13 @@ pub fn encode_commit(number: u64, rows: &Rows) -> Result<Vec<u8>, StoreError> {
 /// Whatever goes wrong with a cache, a restart replaces it.
 fn broken(error: impl std::fmt::Display) -> StoreError {
     StoreError::Broken(format!("the replica of meta.db in the cache: {error}"))
+}
+
+/// Whether the same statements could succeed on another machine.
+fn is_local_failure(error: &rusqlite::Error) -> bool {
+    use ErrorCode::{CannotOpen, DatabaseCorrupt, DiskFull, NotADatabase, OutOfMemory, ReadOnly, SystemIoFailure};
+    let local = [CannotOpen, DatabaseCorrupt, DiskFull, NotADatabase, OutOfMemory, ReadOnly, SystemIoFailure];
+    error.sqlite_error_code().is_some_and(|code| local.contains(&code))
 }
 
 fn connect(root: &Path) -> Result<Connection, StoreError> {
@@ -95,7 +103,7 @@ impl Replica {
             checksum.store(&db)
         });
         created.map_err(broken)?;
-        Ok(Self { db, checksum })
+        Ok(Self { db, checksum, has_bad_commit: false })
     }
 
     /// Opens and verifies a checkpoint's copy in `root`.
@@ -103,21 +111,29 @@ impl Replica {
         let db = connect(root)?;
         schema::check(&db)?;
         let checksum = Checksum::verify(&db)?.ok_or_else(|| broken("its checksum is missing"))?;
-        Ok(Self { db, checksum })
+        Ok(Self { db, checksum, has_bad_commit: false })
     }
 
     /// Runs commits in one transaction, and writes only the last change of each row.
     pub fn apply(&mut self, commits: &[impl AsRef<[u8]>]) -> Result<(), StoreError> {
         let mut statements = Vec::new();
         for commit in commits {
-            let (_, own) = redo::split(commit.as_ref()).ok_or_else(|| broken("a commit has an unknown version"))?;
+            let Some((_, own)) = redo::split(commit.as_ref()) else {
+                self.has_bad_commit = true;
+                return Err(broken("a commit has an unknown version"));
+            };
             statements.extend_from_slice(own);
         }
         if statements.is_empty() {
             return Ok(());
         }
         self.checksum.commits = self.checksum.commits.saturating_add(commits.len() as u64);
-        self.execute(&statements).map_err(broken)
+        self.execute(&statements).inspect_err(|error| self.has_bad_commit |= !is_local_failure(error)).map_err(broken)
+    }
+
+    /// Whether [`apply`](Self::apply) has failed at a commit that no replica can run.
+    pub fn has_met_a_bad_commit(&self) -> bool {
+        self.has_bad_commit
     }
 
     fn execute(&mut self, statements: &[u8]) -> Result<(), rusqlite::Error> {

@@ -16,6 +16,7 @@ mod moving;
 mod process;
 pub mod reading;
 pub mod schedule;
+pub mod signs;
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -3,6 +3,8 @@
 //! The leader must read what it wrote, whatever is evicted. A new leader must have a state that the old one had sent, and
 //! none older than its last confirm. Each retained checkpoint alone must give the state at its cut.
 
+mod rescues;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -20,6 +22,7 @@ use crate::store::cluster::{Checkpoint, ClusterDisk, ClusterRows, Finished, Writ
 use crate::store::disk::{Disk, File, read_file};
 use crate::store::meta::CoordinatorStore;
 use crate::vfs;
+use rescues::Rescues;
 
 const STEPS: usize = 1_500;
 const DIRS: [&str; 3] = ["a-0", "b-0", "c-0"];
@@ -52,10 +55,21 @@ struct Model {
     cuts: BTreeMap<i64, State>,
     retained: Vec<i64>,
     exported: Option<moving::Files>,
+    /// `None` if no leader saves its state in this run.
+    rescues: Option<Rescues>,
 }
 
 /// Runs one seed, and panics on a violation. Returns the number of checkpoints that it has restored and compared.
 pub fn run(seed: u64) -> usize {
+    play(seed, None).0
+}
+
+/// The same with leaders that save their confirmed state. Returns the number of rescues that it has restored and compared.
+pub fn run_with_rescues(seed: u64) -> usize {
+    play(seed, Some(Rescues::default())).1.map_or(0, |rescues| rescues.restored)
+}
+
+fn play(seed: u64, rescues: Option<Rescues>) -> (usize, Option<Rescues>) {
     vfs::begin_again();
     let mut dice = Dice::new(seed);
     let rates = Rates { checkpoints: dice.pick(&[1, 3]), ..Rates::new(&mut dice) };
@@ -65,8 +79,20 @@ pub fn run(seed: u64) -> usize {
     let (writer, _) = cluster.take_over();
     let (disk, rows) = (ClusterDisk::new(Arc::clone(&writer)), ClusterRows::open(&writer).unwrap().0);
     let (written, sent, cuts, retained) = (BTreeMap::new(), vec![State::default()], BTreeMap::new(), Vec::new());
-    let mut model =
-        Model { cluster, dice, now: Now::default(), writer, disk, rows, written, sent, cuts, retained, exported: None };
+    let mut model = Model {
+        cluster,
+        dice,
+        now: Now::default(),
+        writer,
+        disk,
+        rows,
+        written,
+        sent,
+        cuts,
+        retained,
+        exported: None,
+        rescues,
+    };
     let (mut restored, take_overs) = (0, model.dice.pick(&[60, 200, 600]));
     for _ in 0..STEPS {
         model.tick();
@@ -79,6 +105,7 @@ pub fn run(seed: u64) -> usize {
                 model.move_out_and_in();
                 Ok(())
             }
+            6 if model.rescues.is_some() && model.dice.once_in(6) => model.step_rescue(),
             _ => model.change(),
         };
         if model.dice.once_in(take_overs * 2) {
@@ -90,7 +117,7 @@ pub fn run(seed: u64) -> usize {
         }
     }
     model.take_over(0);
-    restored
+    (restored, model.rescues)
 }
 
 impl Model {
@@ -120,7 +147,10 @@ impl Model {
         self.cluster.objects.before_put(None);
         match did? {
             Did::Cut => drop(self.cuts.insert(self.now.wall_ms, self.state().clone())),
-            Did::Collect(finished) => return Ok(self.check_checkpoints(&finished)),
+            Did::Collect(finished) => {
+                self.check_collected_rescues(&finished);
+                return Ok(self.check_checkpoints(&finished));
+            }
             Did::Other => {}
         }
         Ok(0)

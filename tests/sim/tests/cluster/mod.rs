@@ -1,9 +1,9 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule};
+use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule, signs};
 use oncelog_sim::known_bugs::{
     Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS, OF_CLUSTER_FILES,
-    OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RUNS,
+    OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
 };
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
@@ -13,7 +13,7 @@ use super::{SEEN_WITHIN, fresh_skip, say};
 
 /// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
 const RARE: &[(&str, u64)] =
-    &[("trim-without-position", 1709), ("trim-of-live-table", 858), ("marker-sent-before-decision", 281)];
+    &[("trim-without-position", 1709), ("trim-of-live-table", 1037), ("marker-sent-before-decision", 281)];
 
 /// Returns `SIM_CLUSTER_SEEDS` seeds from `SIM_CLUSTER_FROM` on, or a few fresh ones.
 fn seeds(few: u64) -> std::ops::Range<u64> {
@@ -32,6 +32,22 @@ fn files_and_rows_survive_take_overs() {
     seeds.clone().for_each(|seed| check(seed, violation_of(None, || restored += files::run(seed))));
     say(&format!("cluster files, seeds {seeds:?}: {restored} checkpoints restored"));
     assert!(seeds.count() < 100 || restored > 0);
+}
+
+#[test]
+fn a_rescue_has_exactly_what_was_confirmed() {
+    let seeds = seeds(8);
+    let mut restored = 0;
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || restored += files::run_with_rescues(seed))));
+    say(&format!("cluster rescues, seeds {seeds:?}: {restored} rescues restored"));
+    assert!(seeds.count() < 8 || restored > 0);
+}
+
+#[test]
+fn a_restore_takes_no_cluster_whose_leader_lives() {
+    let seeds = seeds(3);
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || signs::run(seed))));
+    say(&format!("cluster signs, seeds {seeds:?}"));
 }
 
 #[test]
@@ -110,7 +126,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 8] = [
+    let plays: [(Bugs, Play, u64); 10] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -120,6 +136,8 @@ fn every_known_bug_of_the_cluster_is_seen() {
             SEEN_WITHIN,
         ),
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
+        (&OF_CLUSTER_RESCUES, |seed, bug| violation_of(bug, || _ = files::run_with_rescues(seed)), 100),
+        (&OF_CLUSTER_SIGNS, |seed, bug| violation_of(bug, || signs::run(seed)), 1),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
         (&OF_CLUSTER_LOSSES, |_, bug| violation_of(bug, losses::run), 1),

@@ -694,6 +694,23 @@ BACK_ENDS = [
         width=5,
         decimals=0,
     ),
+    stat(
+        "Sign of life",
+        "The age of the leader's last sign in the bucket, which keeps a restore from taking the running cluster.",
+        "min(time() - (oncelog_cluster_sign_timestamp_seconds{@} > 0))",
+        unit="s",
+        at=steps((60, RED)),
+        spark=False,
+        width=12,
+    ),
+    stat(
+        "Rescued up to",
+        "A leader without its database has saved all that was acknowledged up to then. Empty if none had to.",
+        "max(oncelog_cluster_rescue_timestamp_seconds{@} > 0) * 1000",
+        unit="dateTimeAsIso",
+        spark=False,
+        width=12,
+    ),
     series(
         "Database commit time",
         "Time for the database to confirm a group of writes. Every acknowledgment waits for at least one.",

@@ -1,0 +1,202 @@
+//! `oncelog cluster restore` and `leave`, and what they say.
+
+use std::io::Write;
+use std::sync::Arc;
+
+use clap::Args;
+
+use super::{timestamp, with_cache};
+use crate::cli::doctor::DoctorError;
+use crate::cli::{size, values};
+use crate::config::{Cluster, Config};
+use crate::server::open_bucket;
+use crate::store::cluster::backend::Objects;
+use crate::store::cluster::{
+    Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
+};
+
+/// The partitions that are named when an earlier time is chosen.
+const NAMED_LOSSES: usize = 20;
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub struct Restore {
+    /// Go back to the last saved state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
+    #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
+    pub at: Option<i64>,
+    /// Do not look for a leader on another database, and give up what is missing or damaged
+    #[arg(long)]
+    pub force: bool,
+    /// Say what would be restored and what would be lost, and change nothing; exit 1 if the restore would be refused
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Start a new cluster in the empty cluster.database, from a copy in this empty prefix; cluster.bucket is only read
+    #[arg(long, value_name = "BUCKET")]
+    pub into: Option<String>,
+    /// Declare that nothing is lost, as after `cluster leave` of an earlier release, so that nobody is fenced
+    #[arg(long = "final")]
+    pub is_final: bool,
+}
+
+fn request(config: &Config, force: bool) -> RestoreRequest {
+    RestoreRequest {
+        force,
+        lease_ms: config.cluster.lease_ms.unsigned_abs(),
+        checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
+        ..RestoreRequest::default()
+    }
+}
+
+pub(super) fn run_leave(config: &Config, force: bool) -> Result<String, String> {
+    let request = request(config, force);
+    let id = with_cache(config, |setup, progress| leave(setup, request, progress).map_err(|error| error.to_string()))?;
+    Ok(format!(
+        "Cluster {id} is halted, and the bucket has all of it. Set cluster.database to an empty database, and run `oncelog \
+         cluster restore`.\n"
+    ))
+}
+
+impl Restore {
+    pub(super) fn run(&self, config: &Config, out: &mut dyn Write) -> Result<(), DoctorError> {
+        let request = RestoreRequest { at_wall_ms: self.at, is_final: self.is_final, ..request(config, self.force) };
+        let target = self.into.as_deref().map(|url| open_target(&config.cluster, url));
+        let target = target.transpose().map_err(DoctorError::Problem)?;
+        let done = with_cache(config, |setup, progress| {
+            let unopposed = |outcome| Preview { outcome, objections: Vec::new() };
+            let done = match &target {
+                _ if self.dry_run => preview(setup, request, target.as_ref(), progress),
+                Some(target) => restore_into(setup, request, target, progress).map(unopposed),
+                None => restore(setup, request, progress).map(unopposed),
+            };
+            done.map_err(|error| error.to_string())
+        });
+        let Preview { outcome, objections } = done.map_err(DoctorError::Problem)?;
+        for line in self.report(&outcome) {
+            writeln!(out, "{line}")?;
+        }
+        if objections.is_empty() {
+            return Ok(());
+        }
+        Err(DoctorError::Problem(format!("this restore would be refused: {}", objections.join("; "))))
+    }
+
+    fn report(&self, restored: &Restored) -> Vec<String> {
+        let done = if self.dry_run { "Would restore" } else { "Restored" };
+        let what = match &self.into {
+            Some(_) if self.dry_run => "a copy of cluster",
+            Some(_) => "a copy as the new cluster",
+            None => "cluster",
+        };
+        let bytes = size::decimal(restored.live_bytes);
+        let mut lines = vec![format!("{done} {what} {} {}: {bytes}.", restored.cluster_id, extent(restored))];
+        lines.extend(self.losses(restored));
+        let fenced = if self.dry_run { "It would fence" } else { "It has fenced" };
+        lines.push(match restored.fenced {
+            Fenced::Everybody => format!(
+                "{fenced} all producers and group members, because something may be lost. Open transactions are aborted."
+            ),
+            Fenced::Nobody => format!("{fenced} nobody, because this is a final move. Clients go on as after a restart."),
+        });
+        if self.dry_run {
+            lines.push("Nothing was changed.".to_owned());
+        } else if let Some(url) = &self.into {
+            lines.push(format!(
+                "The original was only read. Start the new cluster's brokers with cluster.bucket = {url}."
+            ));
+        } else {
+            lines.extend(restored.undo_wall_ms.map(|at| format!("To undo this, restore with --at {}.", timestamp(at))));
+            lines.push("Start its brokers; those that are waiting go on by themselves.".to_owned());
+        }
+        lines
+    }
+
+    fn losses(&self, restored: &Restored) -> Vec<String> {
+        let mut lines = Vec::new();
+        let lost = match (&self.into, self.dry_run) {
+            (Some(_), _) => "is not in the copy",
+            (None, true) => "would be lost",
+            (None, false) => "is lost",
+        };
+        if restored.fenced == Fenced::Everybody && !restored.has_journal {
+            lines.push(format!("Whatever was acknowledged after that time {lost}."));
+        }
+        if let Some(wall_ms) = restored.led_until_wall_ms {
+            let until = timestamp(wall_ms);
+            lines.push(format!("A leader went on until {until} at least, and the end of its work {lost}."));
+        }
+        if let RescueUse::PassedOver(why) = restored.rescue {
+            lines.push(format!(
+                "A leader has saved other changes without its database. That rescue {lost}, because {why}."
+            ));
+        }
+        lines.extend(restored.given_up.iter().map(|damage| format!("Given up: {damage}.")));
+        if restored.missing_objects > 0 {
+            let count = restored.missing_objects;
+            lines.push(format!("The bucket lacks {count} of its objects, whose records cannot be read."));
+        }
+        lines.extend(later_records(&restored.losses));
+        lines
+    }
+}
+
+fn extent(restored: &Restored) -> String {
+    let time = timestamp(restored.wall_ms);
+    if restored.has_journal {
+        "with all that the database still had".to_owned()
+    } else if restored.rescue == RescueUse::Used {
+        format!("with all that its leader had saved, as of {time}")
+    } else {
+        format!("as of {time}")
+    }
+}
+
+fn later_records(losses: &[Loss]) -> Vec<String> {
+    if losses.is_empty() {
+        return Vec::new();
+    }
+    let total = size::decimal(losses.iter().map(|loss| loss.bytes).sum());
+    let mut lines = vec![format!("About {total} of later records are left out:")];
+    let mut largest: Vec<&Loss> = losses.iter().collect();
+    largest.sort_by_key(|loss| std::cmp::Reverse(loss.bytes));
+    let named = largest.iter().take(NAMED_LOSSES);
+    lines.extend(named.map(|loss| format!("  {}: {}", loss.partition, size::decimal(loss.bytes))));
+    if losses.len() > NAMED_LOSSES {
+        lines.push(format!("  and {} more partitions", losses.len() - NAMED_LOSSES));
+    }
+    lines
+}
+
+/// The copy is reached with the same endpoint and credentials as the original.
+fn open_target(settings: &Cluster, url: &str) -> Result<Arc<dyn Objects>, String> {
+    if is_within(url, settings.bucket.as_deref().unwrap_or_default()) {
+        return Err("--into must name a prefix outside cluster.bucket, which is only read".to_owned());
+    }
+    let settings = Cluster { bucket: Some(url.to_owned()), ..settings.clone() };
+    open_bucket(&settings).map_err(|why| format!("--into is checked like cluster.bucket: {why}"))
+}
+
+fn is_within(url: &str, outer: &str) -> bool {
+    fn parts(url: &str) -> Vec<&str> {
+        url.trim().split('/').filter(|part| !matches!(*part, "" | ".")).collect()
+    }
+    !outer.is_empty() && parts(url).starts_with(&parts(outer))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_within;
+
+    #[test]
+    fn a_copy_stays_outside_the_originals_prefix() {
+        for (into, original, expected) in [
+            ("s3://b/prod", "s3://b/prod/", true),
+            ("s3://b/prod/copy", "s3://b/prod", true),
+            ("s3://b/copy", "s3://b", true),
+            ("file:///mnt/./prod//copy", "file:///mnt/prod", true),
+            ("s3://b/prod-copy", "s3://b/prod", false),
+            ("s3://other/prod", "s3://b/prod", false),
+        ] {
+            assert_eq!(is_within(into, original), expected, "{into}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Says when a leader saves its confirmed state to the bucket: once its database has been away for a lease, and before it
+//! ends without that database.
+
+use std::sync::Arc;
+
+use super::Leadership;
+use crate::store::StoreError;
+use crate::store::cluster::Rescue;
+
+const POLL_MS: u64 = 100;
+const RETRY_MS: u64 = 1_000;
+/// A leader that ends gives up after this many failures in a row, because a supervisor may be waiting.
+const LAST_TRIES: u32 = 3;
+
+pub struct Rescuer {
+    leadership: Arc<Leadership>,
+    running: Option<Rescue>,
+    /// The steps that have failed in a row.
+    failures: u32,
+}
+
+impl Rescuer {
+    pub fn new(leadership: Arc<Leadership>) -> Self {
+        Self { leadership, running: None, failures: 0 }
+    }
+
+    /// Runs one step if any is due, and returns the pause before the next call.
+    pub fn step(&mut self) -> u64 {
+        let writer = &self.leadership.writer;
+        // It holds chunks of the cache, and the database has confirmed more since.
+        self.running.take_if(|rescue| rescue.at().number < writer.position());
+        let is_away = self.leadership.is_cut_off() && writer.check().is_ok();
+        if !is_away || !self.has_unsaved() {
+            return POLL_MS;
+        }
+        match self.try_step() {
+            Ok(()) => 0,
+            Err(error) if self.failures == 1 => {
+                tracing::warn!(%error, "what the database has confirmed cannot be saved to the bucket, and is tried again");
+                RETRY_MS
+            }
+            Err(_) => RETRY_MS,
+        }
+    }
+
+    /// Call this when the lead has ended, before the process does. It returns when the state is saved or cannot be.
+    pub fn finish(&mut self) {
+        if !self.leadership.writer.may_be_last_copy(self.leadership.is_cut_off()) {
+            return;
+        }
+        self.failures = 0;
+        while self.has_unsaved() {
+            match self.try_step() {
+                Ok(()) => {}
+                Err(error) if self.failures >= LAST_TRIES => {
+                    let risk = "if the database is lost, so is all since the last checkpoint";
+                    return tracing::error!(%error, "this leader ends without having saved its state: {risk}");
+                }
+                Err(_) => self.leadership.writer.mirror().pause(RETRY_MS),
+            }
+        }
+    }
+
+    /// Before the first checkpoint no client has been served.
+    fn has_unsaved(&self) -> bool {
+        !self.leadership.is_saved() && self.leadership.writer.mirror().counts().last_checkpoint.is_some()
+    }
+
+    fn try_step(&mut self) -> Result<(), StoreError> {
+        let stepped = self.upload();
+        self.failures = if stepped.is_ok() { 0 } else { self.failures.saturating_add(1) };
+        stepped
+    }
+
+    fn upload(&mut self) -> Result<(), StoreError> {
+        let writer = &self.leadership.writer;
+        let Some(rescue) = &mut self.running else {
+            self.running = Some(Rescue::begin(writer)?);
+            return Ok(());
+        };
+        if rescue.step(writer)? {
+            let position = rescue.at().number;
+            tracing::warn!(
+                position,
+                "the database cannot be used, so all that it has confirmed is saved in the bucket"
+            );
+            self.leadership.note_saved(position);
+            self.running = None;
+        }
+        Ok(())
+    }
+}
