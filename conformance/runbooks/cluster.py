@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
 import time
 from collections.abc import Iterable
 
@@ -13,15 +14,20 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewPartitions
 
+from confluent_kafka import TopicPartition
+
 import load
+import page
 from broker import until
 from database import Database
-from launch import reserve_port
+from launch import ENVIRONMENT, reserve_port
+from reader import Reader, RunbookMismatch, compare
 from service import Service
 from stage import Stage
 from volume import MIB
 
 TOPIC = "payments"
+GROUP = "billing"
 RECORD_BYTES = MIB // 2
 SIZES = [f"cluster.cache_bytes={512 * MIB}"]
 # A busy machine must not cause take-overs of its own.
@@ -75,6 +81,18 @@ class Cluster:
             writer.produce(TOPIC, os.urandom(RECORD_BYTES))
         writer.commit_transaction(120)
 
+    def commit_last(self, record: str, offset: int) -> dict[str, str]:
+        """Commits a record with a group's offset, and returns what its application would have logged."""
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        writer = load.producer(self.service.address, "writer", timeout_ms=120_000)
+        reader = load.consumer(self.service.address, GROUP)
+        writer.begin_transaction()
+        writer.produce(TOPIC, record)
+        writer.send_offsets_to_transaction([TopicPartition(TOPIC, 0, offset)], reader.consumer_group_metadata(), 60)
+        writer.commit_transaction(120)
+        reader.close()
+        return {"RECORD": record, "SINCE": since, "OFFSET": str(offset)}
+
     def lose_bucket(self) -> None:
         self.bucket.rename(self.away)
 
@@ -96,20 +114,68 @@ def no_leader(stage: Stage) -> None:
     cluster.service.restart(kill=True)
     stage.begins()
     stage.fires()
-    stage.follow({"Bring the database back": database.start})
+    stage.follow({"Bring the database back": database.start}, ["The database can be brought back"])
     stage.clears()
+
+
+def assert_last_check_fails(stage: Stage, service: Service, logged: dict[str, str], when: str) -> None:
+    """Runs the last check of the page for a halted cluster, which must miss both the record and the offset."""
+    commands, shown = [step.text for step in page.steps(stage.alert) if step.kind in ("sh", "text")][-2:]
+    reader = Reader(stage.alert, service, stage.run.prometheus)
+    said = reader.run(reader.filled(commands, logged), shown=True)
+    for line in shown.splitlines():
+        try:
+            compare(line, said)
+        except RunbookMismatch:
+            continue
+        raise AssertionError(f"the last check says {line!r} {when}")
+    stage.say(f"has a last check that fails {when}")
+
+
+def cure(stage: Stage, cluster: Cluster, logged: dict[str, str], before_ms: int) -> None:
+    """Follows the page. Its last check must fail before that, and after a restore that loses the commit."""
+    service = cluster.service
+    stage.fires()
+    assert_last_check_fails(stage, service, logged, "without a restore")
+    stage.follow(finds=logged)
+    stage.clears()
+    service.stop()
+    before = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(before_ms // 1000)) + f".{before_ms % 1000:03}Z"
+    command = [service.variables()["SERVICE_PROGRAM"], "cluster", "restore", "--at", before]
+    subprocess.run(command, cwd=service.folder, env=ENVIRONMENT, capture_output=True, timeout=120, check=True)
+    service.start()
+    assert_last_check_fails(stage, service, logged, "on a ready cluster that lacks the last commit")
 
 
 def halted(stage: Stage) -> None:
-    """The database loses more than the broker has in memory, which is a sixteenth of its limit."""
+    """The database loses more than the broker has in memory, a sixteenth of its limit. Later it is lost for good."""
     cluster = Cluster(stage, [f"memory.limit_bytes={128 * MIB}", "cluster.checkpoint_interval_ms=3600000"])
-    cluster.database.back_up(cluster.database, "backup")
+    service = cluster.service
+    database = cluster.database
+    before_ms = time.time_ns() // 1_000_000
+    database.back_up(database, "backup")
     cluster.write(24)
-    cluster.database.go_back_to("backup")
+    logged = cluster.commit_last("before the halt", 1200)
+    # After the next start, a restore into an empty database need not watch for an hour.
+    change(service, "cluster.checkpoint_interval_ms", "30000")
+    database.go_back_to("backup")
     stage.begins()
-    stage.fires()
-    stage.follow()
-    stage.clears()
+    cure(stage, cluster, logged, before_ms)
+
+    load.make_topic(service.address, TOPIC, 1)
+    before_ms = time.time_ns() // 1_000_000
+    logged = cluster.commit_last("before the loss", 1300)
+    database.crash()
+    stage.begins()
+    until("a rescue", lambda: cluster.metric("cluster_rescue_timestamp_seconds"), 60)
+
+    def create_database() -> None:
+        database.run("initdb", "-D", "empty", "-U", "oncelog", "-A", "trust", "--no-locale", "--no-sync")
+        database.go_back_to("empty")
+
+    hands = {"Create an [empty database]": create_database, "Start the brokers again": service.restart}
+    stage.follow(hands, ["The database is lost for good"], alert="OncelogClusterNoLeader")
+    cure(stage, cluster, logged, before_ms)
 
 
 def object_lost(stage: Stage) -> None:
