@@ -143,7 +143,15 @@ fn stored(bucket: &Bucket, usage: BucketUsage, problems: &mut Vec<String>) -> Re
     let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
     let sign_unix_ms = noted(bucket.last_sign(), problems).flatten().map(|sign| sign.wall_ms);
     let rescue_unix_ms = noted(bucket.rescued_wall_ms(), problems).flatten();
-    Ok(Stored { checkpoints_unix_ms, before_deletions_unix_ms, live_bytes, stored_bytes, missing_objects: missing, sign_unix_ms, rescue_unix_ms })
+    Ok(Stored {
+        checkpoints_unix_ms,
+        before_deletions_unix_ms,
+        live_bytes,
+        stored_bytes,
+        missing_objects: missing,
+        sign_unix_ms,
+        rescue_unix_ms,
+    })
 }
 
 impl Status {

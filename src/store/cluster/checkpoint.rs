@@ -322,7 +322,11 @@ fn repacked(manifest: &mut Manifest, new: &[Part]) -> Vec<Part> {
 }
 
 /// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
-pub(super) fn upload(mirror: &Mirror, name: ObjectName, parts: &[Part]) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+pub(super) fn upload(
+    mirror: &Mirror,
+    name: ObjectName,
+    parts: &[Part],
+) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
     let bucket = &mirror.bucket;
     let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
     let (mut source, mut included): (Option<(ObjectName, Option<Bytes>)>, Vec<&Part>) = (None, Vec::new());

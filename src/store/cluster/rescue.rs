@@ -74,7 +74,9 @@ impl Rescue {
         }
         let next = self.objects.split_off(self.objects.len().saturating_sub(UPLOADS));
         let mut outcome = Ok(false);
-        for (uploaded, parts) in parallel::map(next, |parts| (upload(&writer.mirror, writer.open_name().1, &parts), parts)) {
+        for (uploaded, parts) in
+            parallel::map(next, |parts| (upload(&writer.mirror, writer.open_name().1, &parts), parts))
+        {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.record(file, piece)),
                 Err(error) => {

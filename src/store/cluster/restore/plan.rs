@@ -79,7 +79,8 @@ impl Plan {
         progress: &dyn Fn(Progress<'_>),
     ) -> Result<Self, StoreError> {
         let chosen = segments_of(setup, &survey)?;
-        let mut planner = Planner { survey, request, objections, chosen, given_up: Vec::new(), rescue: RescueUse::None };
+        let mut planner =
+            Planner { survey, request, objections, chosen, given_up: Vec::new(), rescue: RescueUse::None };
         let latest = planner.find_latest(setup, progress)?;
         progress(Progress::Stage("checking that the bucket has all objects"));
         planner.finish(latest, setup.timing.now().wall_ms)
