@@ -201,7 +201,7 @@ impl Run<'_> {
 
     fn store(&mut self) {
         let faults = self.harness.disk.faults().clone();
-        let struck = faults.struck();
+        let mut may_fail = false;
         match self.dice.roll(6) {
             0 => self.harness.disk.power().off_after(self.dice.roll(8)),
             1 => {
@@ -209,6 +209,7 @@ impl Run<'_> {
                     [Operation::Stat, Operation::Create, Operation::Write, Operation::Rename, Operation::Remove];
                 let fault = self.dice.pick(&[DiskFault::NoSpace, DiskFault::Io, DiskFault::TooManyFiles]);
                 faults.add(Rule::once(self.dice.pick(&operations), DAMAGE_DIR, fault));
+                may_fail = true;
             }
             2 => faults.add(Rule::once(Operation::Sync, DAMAGE_DIR, DiskFault::Io)),
             _ => {}
@@ -221,7 +222,7 @@ impl Run<'_> {
             return self.crash();
         }
         self.harness.disk.power().on();
-        if faults.struck() > struck {
+        if may_fail {
             self.totals.interrupted_stores += 1;
             return;
         }
