@@ -3,6 +3,7 @@
 use oncelog::clock::Clock;
 use oncelog::engine::Refusal;
 use oncelog::engine::coordinator::offsets::OffsetReset;
+use oncelog::runtime::audit::Author;
 use serde_json::json;
 
 use super::{fields, list, open, with_topic};
@@ -72,8 +73,10 @@ fn a_reset_changes_only_what_the_operator_saw() {
     // The coordinator refuses a reset if the group has changed since the console read it.
     let (inside, runtime) = (&broker.running().broker, tokio::runtime::Builder::new_current_thread().build().unwrap());
     let part = inside.catalog().part_id("t", 0).unwrap();
-    let late =
-        |before| runtime.block_on(inside.reset_offsets("g".into(), vec![OffsetReset { part, before, offset: 0 }]));
+    let author = Author::settings();
+    let late = |before| {
+        runtime.block_on(inside.reset_offsets(&author, "g".into(), vec![OffsetReset { part, before, offset: 0 }]))
+    };
     assert_eq!(late(Some(3)), Err(Refusal::UnstableOffsetCommit));
     client.join("g", "consumer", &reads("t"));
     assert_eq!(late(Some(10)), Err(Refusal::NonEmptyGroup));
