@@ -150,7 +150,7 @@ impl Broker {
             }
             Ok(after)
         });
-        deleting.await.unwrap_or_else(|_stopping| Err(Refusal::RequestTimedOut))
+        deleting.await.unwrap_or(Err(Refusal::RequestTimedOut))
     }
 
     /// DescribeProducers. Fails with `UnknownTopicOrPartition` or `KafkaStorageError`.
