@@ -429,6 +429,10 @@ impl CoordinatorStore for StoreWithReserve {
         self.store.take_redo()
     }
 
+    fn before_deletion_wall_ms(&self) -> Option<i64> {
+        self.store.before_deletion_wall_ms()
+    }
+
     fn written(&self) -> u64 {
         self.store.written()
     }
