@@ -5,7 +5,7 @@ import logging
 import uuid
 from typing import Any
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
@@ -59,6 +59,12 @@ def consumer(bootstrap: str, group: str) -> Consumer:
             **QUIET,
         }
     )
+
+
+def add_offset(made: Producer, reader: Consumer, topic: str, offset: int) -> None:
+    """Adds an offset in the first partition to the open transaction, for the group of `reader`, which it closes."""
+    made.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], reader.consumer_group_metadata(), 60)
+    reader.close()
 
 
 def some_of_everything(bootstrap: str) -> tuple[str, str]:

@@ -14,8 +14,6 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewPartitions
 
-from confluent_kafka import TopicPartition
-
 import load
 import page
 from broker import until
@@ -85,12 +83,10 @@ class Cluster:
         """Commits a record with a group's offset, and returns what its application would have logged."""
         since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
         writer = load.producer(self.service.address, "writer", timeout_ms=120_000)
-        reader = load.consumer(self.service.address, GROUP)
         writer.begin_transaction()
         writer.produce(TOPIC, record)
-        writer.send_offsets_to_transaction([TopicPartition(TOPIC, 0, offset)], reader.consumer_group_metadata(), 60)
+        load.add_offset(writer, load.consumer(self.service.address, GROUP), TOPIC, offset)
         writer.commit_transaction(120)
-        reader.close()
         return {"RECORD": record, "SINCE": since, "OFFSET": str(offset)}
 
     def lose_bucket(self) -> None:
@@ -154,7 +150,10 @@ def halted(stage: Stage) -> None:
     database = cluster.database
     before_ms = time.time_ns() // 1_000_000
     database.back_up(database, "backup")
+    # Otherwise a slow database has the records go to the bucket, and loses too little for a halt.
+    cluster.lose_bucket()
     cluster.write(24)
+    cluster.mend_bucket()
     logged = cluster.commit_last("before the halt", 1200)
     # After the next start, a restore into an empty database need not watch for an hour.
     change(service, "cluster.checkpoint_interval_ms", "30000")
