@@ -29,12 +29,19 @@ type Say = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Makes the calls of both back ends wait, and say so on standard error.
 pub(super) fn waiting(setup: Setup) -> Setup {
-    let say = |line: &str| {
-        // On a terminal, the line replaces the progress bar, which is then drawn again below it.
-        let erase = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
-        drop(writeln!(io::stderr(), "{erase}{line}"));
-    };
     waiting_with(setup, Arc::new(say))
+}
+
+/// The same for the bucket that a copy is written to.
+pub(super) fn waiting_target(target: Arc<dyn Objects>, setup: &Setup) -> Arc<dyn Objects> {
+    let waiter = Waiter::new("the copy's bucket", Arc::clone(&setup.timing), Arc::new(say));
+    Arc::new(Patient { inner: target, waiter })
+}
+
+fn say(line: &str) {
+    // On a terminal, the line replaces the progress bar, which is then drawn again below it.
+    let erase = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+    drop(writeln!(io::stderr(), "{erase}{line}"));
 }
 
 fn waiting_with(setup: Setup, say: Say) -> Setup {

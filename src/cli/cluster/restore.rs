@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use super::patience::waiting_target;
 use super::{timestamp, with_cache};
 use crate::cli::doctor::DoctorError;
 use crate::cli::{size, values};
@@ -62,6 +63,7 @@ impl Restore {
         let target = self.into.as_deref().map(|url| open_target(&config.cluster, url));
         let target = target.transpose().map_err(DoctorError::Problem)?;
         let done = with_cache(config, |setup, progress| {
+            let target = target.map(|target| waiting_target(target, setup));
             let unopposed = |outcome| Preview { outcome, objections: Vec::new() };
             let done = match &target {
                 _ if self.dry_run => preview(setup, request, target.as_ref(), progress),

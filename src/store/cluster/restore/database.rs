@@ -11,13 +11,11 @@ use crate::store::cluster::follower::{Claimed, Follower};
 use crate::store::cluster::format::{Entry, Group, is_damage};
 use crate::store::cluster::garbage::KEEP_ALL;
 use crate::store::cluster::members::{DRAFT, halted_advice};
-use crate::store::cluster::{Limits, Progress, Setup};
+use crate::store::cluster::{FIRST_RETRY_MS, Limits, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
 /// A resignation is among this many last groups, because a heartbeat or a retry may follow it.
 const LAST_GROUPS: i64 = 8;
-/// An answer this late may have waited for a database that was away, to which no leader could append either.
-const LATE_MS: i64 = 500;
 /// How often the journal is watched for a lease, if the answers are late.
 const WATCHES: usize = 5;
 
@@ -79,7 +77,8 @@ impl Database {
             if self.has_grown()? {
                 return Ok(true);
             }
-            if setup.timing.now().mono_ms - asked_mono_ms < LATE_MS {
+            // A late answer may have waited for a database that was away, to which no leader could append either.
+            if setup.timing.now().mono_ms.abs_diff(asked_mono_ms) < FIRST_RETRY_MS {
                 return Ok(false);
             }
         }
