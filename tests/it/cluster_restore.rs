@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use oncelog::clock::Clock;
+use oncelog::config::Config;
 use oncelog::store::StoreError;
 use oncelog::store::cluster::backend::{Listed, Objects, Position, Row, SharedJournal, Unavailable};
 use oncelog::store::cluster::memory::{BucketFault, MemJournal, MemObjects};
@@ -15,7 +17,7 @@ use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::cluster::{MemBackEnds, commit, counts, large, leader, metric, readiness};
+use crate::cluster::{MemBackEnds, commit, counts, enable, large, leader, metric, readiness};
 
 const HOUR_MS: i64 = 3_600_000;
 const PLAIN: RestoreRequest =
@@ -379,4 +381,29 @@ fn only_a_final_move_fences_nobody() {
     let moved = with_empty_database(&stopped);
     assert_eq!(run(&moved, PLAIN).unwrap().fenced, Fenced::Nobody);
     assert!(is_marked(&moved), "a final move has removed the mark of an earlier restore");
+}
+
+#[test]
+fn a_copy_has_the_state_just_before_a_deletion() {
+    let clock = Clock::manual(1_000_000);
+    let rarely = |config: &mut Config| {
+        enable(config);
+        config.cluster.checkpoint_interval_ms = HOUR_MS;
+    };
+    let mut broker = TestBroker::on(rarely, |parts| parts.clock = clock.clone());
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 2), 0);
+    commit(&mut client, "in no checkpoint");
+    clock.advance(1_000);
+    assert_eq!(client.delete_topic("t"), 0);
+    let objects = broker.back_ends.objects.clone();
+    eventually("a tail", || objects.with(|objects| objects.keys().any(|name| name.contains("/tails/"))).then_some(()));
+    broker.stop();
+
+    let copy = MemBackEnds::default();
+    let source = MemBackEnds { journal: copy.journal.clone(), objects };
+    let target: Arc<dyn Objects> = Arc::new(copy.objects.clone());
+    let request = RestoreRequest { at_wall_ms: Some(clock.wall_ms()), ..PLAIN };
+    command(&source, |setup| restore_into(&reading_only(&source, setup), request, &target, &|_| {})).unwrap();
+    assert_eq!(transactions_in(&mut broker, &copy), 1);
 }
