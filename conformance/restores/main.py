@@ -237,7 +237,8 @@ def play(name: str, kind: Kind, before: str, present: str) -> None:
         if not kind.is_final:
             all_of("after_saving")
         said = kind.put_back(stage)
-        expect(f"whether it says that nobody is fenced: {said}", "nobody is fenced" in said, kind.is_final)
+        spares_all = "nobody is fenced" in said or "has fenced nobody" in said
+        expect(f"whether it says that nobody is fenced: {said}", spares_all, kind.is_final)
         stage.broker.start()
         all_of("after_final_move" if kind.is_final else "after_restore")
         all_of("check")
