@@ -17,7 +17,7 @@ from kinds import KINDS, Kind, Stage
 from launch import TIMEOUT_S, Process
 
 MANUAL = Path(__file__).parents[2] / "docs" / "backup.md"
-# The state of each transactional producer when the data is saved: its transaction is open, it has none, it does not exist.
+# Each transactional producer when the data is saved: its transaction is open, it has none, or it does not exist.
 OPEN, IDLE, NEW = "open", "idle", "new"
 IDEMPOTENT = "idempotent"
 COLUMNS = {OPEN: 1, IDLE: 1, NEW: 2, IDEMPOTENT: 3}
@@ -69,7 +69,7 @@ class Topics:
 
 
 class Client:
-    """All producers and consumers of one library. Its transfers have topics of their own, which an open one holds back."""
+    """All producers and consumers of one library. An open transfer holds readers back, so each has its own topics."""
 
     def __init__(self, name: str, stage: Stage, topics: Topics) -> None:
         self.name, self.topics = name, topics
