@@ -93,8 +93,8 @@ fn each_change_by_a_kafka_request_gets_one_line() {
 fn each_change_in_the_console_gets_one_line() {
     let console = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let server = serve(&[&format!("console.bind={console}")]);
-    let origin = format!("Origin: http://{console}");
-    let headers = ["X-Oncelog-Operator: ann", "Content-Type: application/json", &origin];
+    let (host, origin) = (format!("Host: {console}"), format!("Origin: http://{console}"));
+    let headers = ["X-Oncelog-Operator: ann", "Content-Type: application/json", &host, &origin];
     let mut known = 0;
     for (line, body, expected) in [
         ("POST /v1/topics", r#"{"name": "t", "partitions": 1}"#, r#"topic created: "t""#),

@@ -498,7 +498,7 @@ fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
 #[test]
 fn the_state_before_a_deletion_is_restored_whole() {
     for kind in ["the leader saves it", "the next leader saves it", "the restore saves it"] {
-        let clock = Clock::manual(1_000_000);
+        let clock = Clock::manual(Batch::plain(1).timestamp);
         let rarely = |config: &mut Config| {
             enable(config);
             config.cluster.checkpoint_interval_ms = 3_600_000;

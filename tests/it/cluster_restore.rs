@@ -18,6 +18,7 @@ use tempfile::TempDir;
 
 use crate::broker::TestBroker;
 use crate::cluster::{MemBackEnds, commit, counts, enable, large, leader, metric, readiness};
+use crate::raw::batch::Batch;
 
 const HOUR_MS: i64 = 3_600_000;
 const PLAIN: RestoreRequest =
@@ -385,7 +386,7 @@ fn only_a_final_move_fences_nobody() {
 
 #[test]
 fn a_copy_has_the_state_just_before_a_deletion() {
-    let clock = Clock::manual(1_000_000);
+    let clock = Clock::manual(Batch::plain(1).timestamp);
     let rarely = |config: &mut Config| {
         enable(config);
         config.cluster.checkpoint_interval_ms = HOUR_MS;
