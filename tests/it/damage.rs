@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the tests damage files")]
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::PathBuf;
 
 use crate::backup::{said, text, well};
@@ -16,6 +17,7 @@ use crate::raw::http::request;
 use crate::scrub::flip_last_byte;
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
+const NOBODY: u32 = 65_534;
 const FIRST_MS: i64 = 1_700_000_000_000;
 /// The offset of the batch that the tests damage, which is a segment of its own.
 const HARMED: i64 = 2;
@@ -152,7 +154,15 @@ fn a_broker_is_ready_after_a_repair_or_a_restore_only_if_that_has_worked() {
         flip_last_byte(&segment(&broker, 1));
         broker.stop();
         let data = text(&broker.config().data_dir).to_owned();
+        let meta = broker.config().data_dir.join("meta.db");
+        if rustix::process::geteuid().is_root() {
+            chown(&meta, Some(NOBODY), Some(NOBODY)).unwrap();
+        }
         assert_eq!(said(&["repair", &data, "--from", text(&linked)]).code, Some(1));
+        for name in ["damage", "damage/partitions"] {
+            let owner = fs::metadata(broker.config().data_dir.join(name)).unwrap().uid();
+            assert_eq!(owner, fs::metadata(&meta).unwrap().uid(), "the broker's user cannot read {name}");
+        }
         broker.start_again(|_| {});
         assert_eq!(reported(&broker), [1], "{cure}");
         broker.stop();

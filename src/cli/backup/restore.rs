@@ -13,7 +13,7 @@ use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
-use crate::store::names::{LOCK, RESTORE_UNFINISHED, partition_file, root_file};
+use crate::store::names::{DAMAGE_DIR, LOCK, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 use crate::store::restored::Completeness;
 
@@ -167,17 +167,21 @@ fn restore_file(
     set_owner(to, path, owner).map_err(failed)
 }
 
-/// Gives what root has created in the data directory and its partitions to the owner of `meta.db`.
+/// Gives what root has created in the data directory and its folders to the owner of `meta.db`.
 pub fn give_to_owner(data_dir: &Path) -> Result<(), String> {
     let failed =
         |error: io::Error| format!("the files cannot be given to the owner of {}: {error}", data_dir.display());
     let (disk, root) = (OsDisk::existing(data_dir).map_err(failed)?, Path::new(""));
     let owner = disk.owner(Path::new(META)).map_err(failed)?;
     let names = disk.list(root).map_err(failed)?;
-    let partitions = names.iter().filter(|name| is_partition(name)).map(Path::new);
-    for dir in partitions.filter(|dir| data_dir.join(dir).is_dir()).chain([root]) {
-        let known = if dir == root { root_file } else { partition_file };
-        let files = disk.list(dir).map_err(failed)?.into_iter().filter(|name| known(name).is_some());
+    let folders = names.iter().filter(|name| is_partition(name) || *name == DAMAGE_DIR).map(Path::new);
+    for dir in folders.filter(|dir| data_dir.join(dir).is_dir()).chain([root]) {
+        let is_ours = |name: &String| match dir.to_str() {
+            Some("") => root_file(name).is_some(),
+            Some(DAMAGE_DIR) => is_damage_file(name),
+            Some(_) | None => partition_file(name).is_some(),
+        };
+        let files = disk.list(dir).map_err(failed)?.into_iter().filter(is_ours);
         for path in files.map(|name| dir.join(name)).chain((dir != root).then(|| dir.to_path_buf())) {
             if disk.owner(&path).map_err(failed)?.0 == 0 {
                 set_owner(&disk, &path, owner).map_err(failed)?;
