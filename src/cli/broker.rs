@@ -12,6 +12,9 @@ use crate::client::{ClientError, Cluster, PartitionName, Topic};
 use crate::config::HostPort;
 use crate::engine::SortedMap;
 
+/// With the client id of `oncelog consume`, the audit log could take a reset of offsets for a consumer's commit.
+const ADMIN_CLIENT_ID: &str = "oncelog-admin";
+
 pub(super) type Offsets = SortedMap<PartitionName, i64>;
 
 /// The flags that select a Kafka broker.
@@ -37,7 +40,7 @@ impl BrokerArgs {
         work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>,
     ) -> Result<T, String> {
         // The client times out first, so that its error can name the step that it was waiting for.
-        let task = async { work(&mut self.connect(self.timeout.mul_f64(0.9)).await?).await };
+        let task = async { work(&mut self.connect_as(ADMIN_CLIENT_ID, self.timeout.mul_f64(0.9)).await?).await };
         let task: Pin<Box<dyn Future<Output = Result<T, String>> + '_>> = Box::pin(task);
         let result = block_on(async { timeout(self.timeout, task).await })?;
         let at = self.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
@@ -45,8 +48,12 @@ impl BrokerArgs {
     }
 
     pub(super) async fn connect(&self, request_timeout: Duration) -> Result<Cluster, String> {
+        self.connect_as("oncelog", request_timeout).await
+    }
+
+    async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<Cluster, String> {
         let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
-        Cluster::connect(&bootstrap, "oncelog", request_timeout).await.map_err(connect_error)
+        Cluster::connect(&bootstrap, client_id, request_timeout).await.map_err(connect_error)
     }
 }
 

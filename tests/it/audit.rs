@@ -1,11 +1,14 @@
 //! The audit log has one line for each change by an admin request, and none for what clients do all day.
 
+use std::io::Read;
 use std::net::SocketAddr;
+use std::process::Stdio;
 
 use oncelog::engine::catalog::{ChangeConfigs, ResourceKind};
 use oncelog_test_support::child::free_port;
 
-use crate::process::serve;
+use crate::backup::said;
+use crate::process::{oncelog, serve};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
@@ -109,4 +112,23 @@ fn each_change_in_the_console_gets_one_line() {
         let is_right = |line: &str| [expected, "ann\"", "127.0.0.1:"].iter().all(|part| line.contains(part));
         assert!(matches!(&lines[..], [only] if is_right(only)), "{line}: {answer}: {lines:?}");
     }
+}
+
+#[test]
+fn a_reset_is_logged_while_our_own_consumer_reads() {
+    let server = serve(&[]);
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    assert_eq!(commit(&mut client, "g", 0), 0);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+    let address = server.address().to_string();
+    let mut consume = oncelog(server.dir());
+    let mut consumer =
+        consume.args(["consume", "t", "-f", "--bootstrap", &address]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut output = consumer.stdout.take().unwrap();
+    output.read_exact(&mut [0]).unwrap();
+    let reset = said(&["group", "reset", "g", "--to-latest", "--bootstrap", &address]);
+    consumer.kill().and_then(|()| consumer.wait()).unwrap();
+    let lines = new_lines(&server.log(), &mut 0);
+    assert!(lines.last().unwrap().contains("from 0 to 1"), "{reset:?}: {lines:?}");
 }
