@@ -80,16 +80,21 @@ fn select(listing: Listing, cluster_id: &str, selection: &Selection) -> Result<S
     Ok(topics)
 }
 
+/// After a restart of the whole cluster, all brokers can know each other before any knows a topic.
+pub(super) fn require_any(topics: &Selected) -> Result<(), Failure> {
+    if topics.is_empty() {
+        return Err(Failure::Unsure("it lists none of the selected topics".to_owned()));
+    }
+    Ok(())
+}
+
 /// Returns why the copy of a topic must go, if `topics` are all that the source has.
 pub(super) fn obsolete(copy: &Topic, topics: &Selected, selection: &Selection) -> Result<Option<Obsolete>, Failure> {
     let name = copy.name.as_str();
     if !selection.has_topic(name) {
         return Ok(Some(Obsolete::NotSelected));
     }
-    // After a restart of the whole cluster, all brokers can know each other before any knows a topic.
-    if topics.is_empty() {
-        return Err(Failure::Unsure("it lists none of the selected topics".to_owned()));
-    }
+    require_any(topics)?;
     let Some(listed) = topics.get(name) else { return Ok(Some(Obsolete::Deleted)) };
     let has_shrunk = listed.topic.partitions.len() < copy.parts.len();
     match listed.id {

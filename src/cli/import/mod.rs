@@ -29,12 +29,16 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 
 use super::broker::block_on;
+use super::progress::Display;
 use super::{Credentials, values};
 use crate::client::Cluster;
 use crate::clock::Clock;
 use crate::config::{Config, HostPort};
+use crate::store::names::IMPORT_UNFINISHED;
 use failure::Failure;
+use listing::Asked;
 use passes::{Copier, Depth};
+use patience::Patience;
 use selection::Selection;
 use state::State;
 use target::Target;
@@ -104,17 +108,33 @@ impl Import {
         verifier.run(root).await
     }
 
+    /// Reads everything but the records once, and returns the source's cluster id.
+    async fn check_source(&self, source: &mut Cluster, root: &Path, config: &Config) -> Result<String, Failure> {
+        let id = source.id().await?;
+        let topics = listing::selected(source, &id, &self.selection, Asked::OneBroker).await?;
+        if root.join(IMPORT_UNFINISHED).exists() {
+            listing::require_any(&topics)?;
+        }
+        topics::preflight(source, &topics, &self.selection, &config.broker_levels()).await?;
+        State::read(source, &self.selection, config).await?;
+        Ok(id)
+    }
+
     async fn import(&self, root: &Path, config: &Config) -> Result<String, Failure> {
         target::refuse_other_data(root)?;
         let mut source = self.connect().await?;
-        let source_id = source.id().await?;
-        let levels = config.broker_levels();
-        topics::preflight(&mut source, &source_id, &self.selection, &levels).await?;
-        State::read(&mut source, &self.selection, config).await?;
         let clock = Clock::system();
+        let limit = (!self.follow).then_some(self.timeout);
+        let mut patience = Patience::new(&clock, limit);
+        let display = Display::new(clock.clone());
+        let source_id = loop {
+            match self.check_source(&mut source, root, config).await {
+                Ok(id) => break id,
+                Err(failure) => patience.wait(failure, &display).await?,
+            }
+        };
         let target = Target::open(root, &source_id, clock.now().wall_ms)?;
-        let patience = (!self.follow).then_some(self.timeout);
-        let mut copier = Copier::new(source, target, (&self.selection, levels), clock, patience);
+        let mut copier = Copier::new(source, target, (&self.selection, config.broker_levels()), clock, limit);
         copier.pass(Depth::Thorough).await?;
         if !self.follow {
             return last_pass::run(copier, config, self.even_active).await;

@@ -1,7 +1,7 @@
 //! The source's topics, and the configs that make them behave the same here.
 
 use super::failure::Failure;
-use super::listing::{self, Asked};
+use super::listing::Selected;
 use super::selection::{Selection, matches};
 use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
 use crate::engine::catalog::{BrokerLevels, TopicSettings};
@@ -9,11 +9,10 @@ use crate::engine::catalog::{BrokerLevels, TopicSettings};
 /// Fails if a pattern matches nothing or a right on a topic is missing.
 pub(super) async fn preflight(
     source: &mut Cluster,
-    cluster_id: &str,
+    topics: &Selected,
     selection: &Selection,
     levels: &BrokerLevels,
 ) -> Result<(), Failure> {
-    let topics = listing::selected(source, cluster_id, selection, Asked::OneBroker).await?;
     let unmatched = selection.topics.iter().find(|pattern| !topics.keys().any(|name| matches(pattern, name)));
     if unmatched.is_some() || topics.is_empty() {
         let matching = unmatched.map(|pattern| format!(" that matches {pattern:?}")).unwrap_or_default();

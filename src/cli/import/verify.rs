@@ -115,7 +115,7 @@ impl Verifier<'_> {
                 Ok(id) => listing::selected(&mut self.source, &id, self.selection, Asked::AllBrokers).await,
                 Err(error) => Err(error.into()),
             };
-            match listed {
+            match listed.and_then(|topics| listing::require_any(&topics).map(|()| topics)) {
                 Ok(topics) => return Ok(topics),
                 Err(failure) => patience.wait(failure, display).await?,
             }

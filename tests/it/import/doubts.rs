@@ -214,6 +214,23 @@ fn a_restart_of_the_source_is_waited_out_and_a_real_deletion_is_followed() {
 }
 
 #[test]
+fn a_source_without_topics_is_waited_for_from_the_first_request_on() {
+    let (relayed, dir) = unfinished();
+    for (flags, words) in [(&[][..], "topics: 2"), (&["--verify"], "the same")] {
+        let mut is_first = true;
+        let restarting = move |response: &mut MetadataResponse| {
+            if response.topics.len() > 1 && std::mem::take(&mut is_first) {
+                response.topics.clear();
+            }
+        };
+        relayed.answer_with(Some(changing(ApiKey::Metadata, restarting)));
+        let said = import(&relayed.source, &dir, &[&["--from", &relayed.address], flags].concat());
+        assert_says(&said, 0, &[words]);
+        assert!(said.stderr.contains("trying again"), "{said:?}");
+    }
+}
+
+#[test]
 fn a_group_that_one_answer_omits_is_not_left_out() {
     let (relayed, dir) = unfinished();
     assert_eq!(relayed.source.connect().offset_commit("kept", &Member::default(), "t", 0, 2), 0);
