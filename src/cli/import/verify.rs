@@ -72,9 +72,9 @@ impl Verifier<'_> {
         let checker = Checker::new(&disk, &found).map_err(unread)?;
 
         let display = Display::new(self.clock.clone());
-        let topics = self.topics(&display).await?;
         let parts = checker.parts.iter().filter(|part| self.selection.has_topic(part.topic.name.as_str()));
         let parts: Vec<&StoredPartition<'_>> = parts.collect();
+        let topics = self.topics(!parts.is_empty(), &display).await?;
         let mut tally = Tally { differences: different_topics(&topics, &parts), ..Tally::default() };
         let clock = self.clock.clone();
         let mut progress = checker.progress(&clock);
@@ -108,14 +108,18 @@ impl Verifier<'_> {
         Patience::new(&self.clock, Some(self.timeout))
     }
 
-    async fn topics(&mut self, display: &Display) -> Result<Selected, Failure> {
+    async fn topics(&mut self, expects_some: bool, display: &Display) -> Result<Selected, Failure> {
         let mut patience = self.patience();
         loop {
             let listed = match self.source.id().await {
                 Ok(id) => listing::selected(&mut self.source, &id, self.selection, Asked::AllBrokers).await,
                 Err(error) => Err(error.into()),
             };
-            match listed.and_then(|topics| listing::require_any(&topics).map(|()| topics)) {
+            let listed = match listed {
+                Ok(topics) if expects_some => listing::require_any(&topics).map(|()| topics),
+                listed => listed,
+            };
+            match listed {
                 Ok(topics) => return Ok(topics),
                 Err(failure) => patience.wait(failure, display).await?,
             }
