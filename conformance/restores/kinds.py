@@ -99,7 +99,7 @@ def put_copy_back(stage: Stage, *words: str) -> str:
     return stage.run(*words, stage.broker.data)
 
 
-def adopt_backup(stage: Stage) -> str:
+def adopt_saved(stage: Stage) -> str:
     stage.destroy()
     stage.broker.environment = new_cluster()
     return stage.run("cluster", "adopt", stage.saved)
@@ -144,7 +144,8 @@ KINDS = {
     "backup": Kind(back_up, restore),
     "copy": Kind(copy_killed, lambda stage: put_copy_back(stage, "verify", "--accept-copy")),
     "snapshot": Kind(copy_stopped, lambda stage: put_copy_back(stage, "mark-restored")),
-    "adopted-backup": Kind(back_up, adopt_backup),
+    "adopted-backup": Kind(back_up, adopt_saved),
+    "adopted-copy": Kind(copy_stopped, adopt_saved),
     "lost-database": Kind(take_last_checkpoint, lose_database, is_cluster=True),
     "earlier-time": Kind(await_checkpoint, go_back, is_cluster=True),
     "final-backup": Kind(back_up, lambda stage: restore(stage, "--final"), is_final=True),

@@ -29,7 +29,7 @@ pub struct Adopt {
     /// Leave the cluster halted, so that a later adoption uploads only what has changed
     #[arg(long)]
     pub draft: bool,
-    /// Fence no client although DIR is a backup, because nothing was acknowledged after it was taken
+    /// Fence no client although DIR is a backup or a copy, because nothing was acknowledged after it was taken
     #[arg(long = "final", conflicts_with = "draft")]
     pub is_final: bool,
 }
@@ -62,7 +62,7 @@ impl Adopt {
         let (id, adopted, completeness) = with_cache(config, |setup, progress| {
             progress(Progress::Stage("verifying the files"));
             let completeness = match check_source(&disk, root)? {
-                Source::Backup => backup::declared(self.is_final),
+                Source::Backup | Source::Copy => backup::declared(self.is_final),
                 Source::Restored => Completeness::MayLackWrites,
                 Source::StoppedNode => Completeness::Final,
             };
@@ -96,6 +96,8 @@ enum Source {
     Backup,
     /// A data directory that was put back, and on which no broker has fenced the clients yet.
     Restored,
+    /// A copy of a stopped node's directory. That node may have run again.
+    Copy,
     StoppedNode,
 }
 
@@ -126,6 +128,8 @@ fn check_source(disk: &OsDisk, root: &Path) -> Result<Source, String> {
         Source::Backup
     } else if restored::is_marked(disk).map_err(|error| error.to_string())? {
         Source::Restored
+    } else if found.is_copy {
+        Source::Copy
     } else {
         Source::StoppedNode
     })

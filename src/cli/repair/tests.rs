@@ -206,6 +206,7 @@ impl Data {
             notes: BootNotes::read(&self.disk).unwrap(),
             refused: None,
             started: false,
+            is_copy: false,
             flaws: Vec::new(),
         }
     }

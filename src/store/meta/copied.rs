@@ -151,12 +151,24 @@ pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), S
     Ok(())
 }
 
-/// Whether a broker was started on this very file. The mere presence of the row is not enough, because a backup with a
-/// damaged write-ahead log may expose the original broker's row.
-pub(super) fn birth_matches(db: &Connection, evidence: DirEvidence) -> bool {
-    // A missing table means that no broker was.
+/// How `meta.db` relates to the file on which a broker was started last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Birth {
+    Same,
+    Copied,
+    /// No broker has recorded a birth time, or this file system has none.
+    Unknown,
+}
+
+/// The mere presence of the row shows no start, because a backup with a damaged write-ahead log may expose the original
+/// broker's row.
+pub(super) fn birth(db: &Connection, evidence: DirEvidence) -> Birth {
     let stored = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
-    stored.is_ok_and(|stored| evidence.born_ns == Some(stored))
+    match (stored, evidence.born_ns) {
+        (Ok(stored), Some(found)) if stored == found => Birth::Same,
+        (Ok(_), Some(_)) => Birth::Copied,
+        (Err(_), _) | (_, None) => Birth::Unknown,
+    }
 }
 
 /// Lets the next startup accept the directory at `root` even if it was copied while in use, or has lost commits.

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use super::boot::{expected, open_existing};
 use super::checksum::Checksum;
-use super::{Boot, Meta, accept_copy, copied};
+use super::copied::{self, Birth};
+use super::{Boot, Meta, accept_copy};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
@@ -29,6 +30,8 @@ pub struct InspectedMeta {
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
     pub started: bool,
+    /// Whether the files are known not to be those on which the last broker ran.
+    pub is_copy: bool,
     /// The damage that leaves the rows readable.
     pub flaws: Vec<String>,
 }
@@ -46,12 +49,12 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     }
     let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
     let (evidence, notes) = (copied::DirEvidence::of(&original)?, BootNotes::read(&original)?);
-    let (refused, birth_matches) = match open_existing(&copy.0)? {
+    let (refused, birth) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
-            Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, evidence)),
-            Ok(()) | Err(_) => (None, copied::birth_matches(&db, evidence)),
+            Err(StoreError::Damaged(why)) => (Some(why), copied::birth(&db, evidence)),
+            Ok(()) | Err(_) => (None, copied::birth(&db, evidence)),
         },
-        None => (None, false),
+        None => (None, Birth::Unknown),
     };
     let stored = open_existing(&copy.0)?.map(|db| Checksum::read(&db)).transpose()?.flatten();
     // A copy without any of the journal's files would forget the journal when it is accepted.
@@ -61,7 +64,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
     let (mut meta, boot, _) = Meta::open(&disk, &copy.0, "", wall_ms)?;
     // A backup is taken from a running broker, so a clean shutdown must have happened later.
-    let started = birth_matches || boot.clean;
+    let started = birth == Birth::Same || boot.clean;
     let journal_groups =
         meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
     let (rows, journal) =
@@ -73,7 +76,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     meta.checksum.needed = expected(stored, notes.as_ref(), boot.clean).needed;
     let lost = meta.checksum.lost_commits();
     let (refused, flaws) = (refused.or(lost.clone()), lost.into_iter().collect());
-    Ok(InspectedMeta { rows, journal, boot, notes, refused, started, flaws })
+    Ok(InspectedMeta { rows, journal, boot, notes, refused, started, is_copy: birth == Birth::Copied, flaws })
 }
 
 /// A temporary directory that is removed on drop.
