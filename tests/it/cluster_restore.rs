@@ -10,14 +10,14 @@ use oncelog::store::StoreError;
 use oncelog::store::cluster::backend::{Listed, Objects, Position, Row, SharedJournal, Unavailable};
 use oncelog::store::cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog::store::cluster::{
-    Bucket, Checkpoint, Fenced, Preview, RescueUse, RestoreRequest, Restored, Setup, leave, preview, restore,
+    Bucket, Checkpoint, Fenced, Follower, Preview, RescueUse, RestoreRequest, Restored, Setup, leave, preview, restore,
     restore_into,
 };
 use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::cluster::{MemBackEnds, commit, counts, enable, large, leader, metric, readiness};
+use crate::cluster::{MemBackEnds, await_checkpoint, commit, counts, enable, large, leader, metric, readiness};
 use crate::raw::batch::Batch;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -407,4 +407,26 @@ fn a_copy_has_the_state_just_before_a_deletion() {
     let request = RestoreRequest { at_wall_ms: Some(clock.wall_ms()), ..PLAIN };
     command(&source, |setup| restore_into(&reading_only(&source, setup), request, &target, &|_| {})).unwrap();
     assert_eq!(transactions_in(&mut broker, &copy), 1);
+}
+
+#[test]
+fn a_stale_copy_of_the_bucket_does_not_replace_a_sound_journal() {
+    let (mut broker, mut client) = leader(|_| {});
+    commit(&mut client, "in the copy");
+    await_checkpoint(&broker);
+    let copy = broker.back_ends.objects.fork();
+    let copied = broker.back_ends.journal.positions().pop().unwrap();
+    eventually("a trim", || {
+        commit(&mut client, "later");
+        (broker.back_ends.journal.positions()[0].number > copied.number).then_some(())
+    });
+    broker.stop();
+    let stale = MemBackEnds { journal: broker.back_ends.journal.fork(), objects: copy };
+    let started = command(&stale, |setup| Follower::start(&setup).map(drop)).unwrap_err();
+    assert!(started.contains("stale copy") && !started.contains("restore"), "{started}");
+    let before = stale.journal.positions();
+    assert_refused(run(&stale, PLAIN), "stale copy");
+    assert_eq!(stale.journal.positions(), before);
+    assert!(run(&stale, FORCED).unwrap().given_up[0].contains("stale copy"));
+    assert_eq!(transactions_in(&mut broker, &stale), 1);
 }

@@ -73,8 +73,10 @@ impl Follower {
             if let Some(reason) = journal.identity()?.and_then(|identity| identity.halted) {
                 return Err(StoreError::Busy(halted_advice(&reason)));
             }
+            let first = journal.bounds()?.first;
             return Err(StoreError::Busy(match newest {
                 None => WRONG_BUCKET.to_owned(),
+                Some(at) if at.number < first.number => format!("{STALE_BUCKET}: bring the real one back"),
                 Some(at) => format!(
                     "the database lacks the bucket's newest checkpoint ({}). If it was lost or restored from a backup, run \
                      `oncelog cluster restore`",
@@ -293,6 +295,9 @@ impl Follower {
     }
 }
 
+/// The journal is only trimmed up to a checkpoint that the bucket has.
+pub(super) const STALE_BUCKET: &str =
+    "the bucket is a stale copy, because it lacks the checkpoint from which the database's journal goes on";
 const WRONG_BUCKET: &str =
     "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
 

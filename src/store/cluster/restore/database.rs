@@ -94,9 +94,13 @@ impl Database {
         Ok(self.journal.contains(at)?)
     }
 
+    pub(super) fn has_trimmed(&self, at: Position) -> bool {
+        at.number < self.bounds.first.number
+    }
+
     /// Whether the journal has the group, or has trimmed it.
     pub(super) fn has_passed(&mut self, at: Position) -> Result<bool, StoreError> {
-        Ok(at.number < self.bounds.first.number || self.contains(at)?)
+        Ok(self.has_trimmed(at) || self.contains(at)?)
     }
 
     /// Whether the last leader has resigned, or there has been none.

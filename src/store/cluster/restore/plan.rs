@@ -8,7 +8,7 @@ use super::{Fenced, RESTORING, RescueUse, RestoreRequest, Restored, refused};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cluster::backend::Position;
-use crate::store::cluster::follower::Follower;
+use crate::store::cluster::follower::{Follower, STALE_BUCKET};
 use crate::store::cluster::format::is_damage;
 use crate::store::cluster::manifest::Manifest;
 use crate::store::cluster::members::LEFT;
@@ -151,7 +151,14 @@ impl Planner<'_> {
                 Err(error) => return Err(error),
             }
         }
-        if self.survey.choice.highest != newest.at {
+        let highest = self.survey.choice.highest;
+        if self.survey.database.as_ref().is_some_and(|database| database.has_trimmed(highest)) {
+            self.give_up(
+                STALE_BUCKET,
+                "bring the real one back, or add --force to give up all that came after the copy",
+            )?;
+        }
+        if highest != newest.at {
             let damage = "the newest checkpoint's manifest or meta.db is damaged";
             self.give_up(damage, "put it back, or add --force to use an earlier one")?;
         }
