@@ -384,27 +384,35 @@ fn only_a_final_move_fences_nobody() {
     assert!(is_marked(&moved), "a final move has removed the mark of an earlier restore");
 }
 
-#[test]
-fn a_copy_has_the_state_just_before_a_deletion() {
+/// Returns a leader that was killed after it had saved the state before a deletion, and the time of that state.
+fn after_a_deletion() -> (TestBroker, i64) {
     let clock = Clock::manual(Batch::plain(1).timestamp);
     let rarely = |config: &mut Config| {
         enable(config);
         config.cluster.checkpoint_interval_ms = HOUR_MS;
+        config.cluster.database_bytes_per_second = 0;
     };
     let mut broker = TestBroker::on(rarely, |parts| parts.clock = clock.clone());
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 2), 0);
+    assert_eq!(client.create_topic("large", 1), 0);
     commit(&mut client, "in no checkpoint");
+    assert_eq!(client.produce("large", 0, None, &large()).code, 0);
     clock.advance(1_000);
     assert_eq!(client.delete_topic("t"), 0);
     let objects = broker.back_ends.objects.clone();
     eventually("a tail", || objects.with(|objects| objects.keys().any(|name| name.contains("/tails/"))).then_some(()));
-    broker.stop();
+    broker.crash();
+    (broker, clock.wall_ms())
+}
 
+#[test]
+fn a_copy_has_the_state_just_before_a_deletion() {
+    let (mut broker, deleted_ms) = after_a_deletion();
     let copy = MemBackEnds::default();
-    let source = MemBackEnds { journal: copy.journal.clone(), objects };
+    let source = MemBackEnds { journal: copy.journal.clone(), objects: broker.back_ends.objects.clone() };
     let target: Arc<dyn Objects> = Arc::new(copy.objects.clone());
-    let request = RestoreRequest { at_wall_ms: Some(clock.wall_ms()), ..PLAIN };
+    let request = RestoreRequest { at_wall_ms: Some(deleted_ms), ..PLAIN };
     command(&source, |setup| restore_into(&reading_only(&source, setup), request, &target, &|_| {})).unwrap();
     assert_eq!(transactions_in(&mut broker, &copy), 1);
 }
@@ -429,4 +437,15 @@ fn a_stale_copy_of_the_bucket_does_not_replace_a_sound_journal() {
     assert_eq!(stale.journal.positions(), before);
     assert!(run(&stale, FORCED).unwrap().given_up[0].contains("stale copy"));
     assert_eq!(transactions_in(&mut broker, &stale), 1);
+}
+
+#[test]
+fn a_restore_judges_the_objects_that_only_the_state_before_a_deletion_has() {
+    let (broker, deleted_ms) = after_a_deletion();
+    let back_ends = with_empty_database(&broker.back_ends);
+    let request = RestoreRequest { at_wall_ms: Some(deleted_ms), ..FORCED };
+    assert!(dry_run(&back_ends, request).outcome.live_bytes > 500_000);
+    back_ends.objects.with(|objects| objects.retain(|name, bytes| !name.contains("/data/") || bytes.len() < 500_000));
+    assert_eq!(dry_run(&back_ends, request).outcome.missing_objects, 1);
+    assert_eq!(run(&back_ends, request).unwrap().missing_objects, 1);
 }

@@ -214,6 +214,13 @@ fn cut(
     Ok((manifest, objects))
 }
 
+/// Returns the state's manifest without `meta.db` and without what is not uploaded, and the size of all its files.
+pub(super) fn outline(mirror: &Mirror) -> (Manifest, u64) {
+    let (manifest, parts, _) = list_files(&mirror.state.lock());
+    let bytes = manifest.live_bytes() + parts.iter().map(|part| length(&part.range)).sum::<u64>();
+    (manifest, bytes)
+}
+
 /// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
 pub(super) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
     let (mut manifest, objects) = cut(mirror, &mut |_| {}, &|| Ok(()))?;

@@ -35,7 +35,7 @@ use super::{Progress, Setup};
 use crate::store::StoreError;
 use choice::Rescued;
 use database::{LEADING, checkpoint_journal, find_cluster};
-use plan::{Latest, Objections, Plan};
+use plan::{Latest, Objections, Plan, missing_advice};
 use survey::Survey;
 use watch::{Leader, find_leader};
 
@@ -153,8 +153,13 @@ pub fn restore(
         }
     }
     progress(Progress::Stage("writing the new journal"));
-    if takes_moment {
-        manifest = moment.manifest(setup, &bucket, manifest, number - 1)?;
+    if takes_moment && moment.has_tail() {
+        manifest = moment.upload(setup, &bucket, &bucket, manifest, number - 1)?;
+        // The plan has not seen a tail that the journal's checkpoint has saved.
+        outcome.missing_objects = bucket.usage_of(&manifest)?.missing;
+        if outcome.missing_objects > 0 && !request.force {
+            return refused(missing_advice(outcome.missing_objects));
+        }
     }
     if outcome.fenced == Fenced::Everybody {
         manifest.mark_restored();

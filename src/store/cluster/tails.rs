@@ -251,28 +251,8 @@ impl Moment {
         Ok(mirror)
     }
 
-    /// Turns the base's manifest into that of this state, without a list of checkpoints. What only the tail has is uploaded
-    /// under names with this `claim`. No other mirror may be using the cache.
-    pub(super) fn manifest(
-        &self,
-        setup: &Setup,
-        bucket: &Bucket,
-        base: Manifest,
-        claim: i64,
-    ) -> Result<Manifest, StoreError> {
-        if self.tail.is_empty() {
-            return Ok(base);
-        }
-        let missing_in_base = bucket.usage_of(&base)?.missing;
-        let manifest = self.upload(setup, bucket, bucket, base, claim)?;
-        // The caller has judged the objects that the base lacks.
-        if bucket.usage_of(&manifest)?.missing > missing_in_base {
-            return Err(StoreError::Damaged("the bucket lacks objects of that time: choose an earlier one".to_owned()));
-        }
-        Ok(manifest)
-    }
-
-    /// Does that with the tail in `from`, and uploads to `to`, which must have the base's objects.
+    /// Turns the base's manifest into that of this state, without a list of checkpoints. What only the tail in `from` has is
+    /// uploaded to `to`, which must have the base's objects, under names with this `claim`. No other mirror may be using the cache.
     pub(super) fn upload(
         &self,
         setup: &Setup,

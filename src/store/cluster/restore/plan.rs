@@ -8,6 +8,8 @@ use super::{Fenced, RESTORING, RescueUse, RestoreRequest, Restored, refused};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cluster::backend::Position;
+use crate::store::cluster::bucket::BucketUsage;
+use crate::store::cluster::checkpoint::outline;
 use crate::store::cluster::follower::{Follower, STALE_BUCKET};
 use crate::store::cluster::format::is_damage;
 use crate::store::cluster::manifest::Manifest;
@@ -58,13 +60,19 @@ pub(super) struct Plan {
     pub(super) outcome: Restored,
 }
 
+/// What the survey's chosen moment holds.
+struct Chosen {
+    segments: Segments,
+    /// If a tail leads to it: the manifest of what the bucket should have of it, and its size.
+    outline: Option<(Manifest, u64)>,
+}
+
 /// The state of the search for the latest state.
 struct Planner<'a> {
     survey: Survey,
     request: RestoreRequest,
     objections: &'a mut Objections,
-    /// The logs of the survey's chosen moment.
-    chosen: Segments,
+    chosen: Chosen,
     /// The damage that a forced restore passes over.
     given_up: Vec<String>,
     rescue: RescueUse,
@@ -78,7 +86,7 @@ impl Plan {
         objections: &mut Objections,
         progress: &dyn Fn(Progress<'_>),
     ) -> Result<Self, StoreError> {
-        let chosen = segments_of(setup, &survey)?;
+        let chosen = read_chosen(setup, &survey)?;
         let mut planner =
             Planner { survey, request, objections, chosen, given_up: Vec::new(), rescue: RescueUse::None };
         let latest = planner.find_latest(setup, progress)?;
@@ -88,7 +96,7 @@ impl Plan {
 
     /// Whether the state to restore is the survey's chosen moment, and neither a journal's end nor a rescue.
     pub(super) fn takes_moment(&self) -> bool {
-        !self.takes_latest || matches!(self.latest, Latest::Checkpoint)
+        takes_moment(&self.latest, self.takes_latest)
     }
 
     /// The state to restore, except for what a journal or a tail adds to it.
@@ -98,14 +106,20 @@ impl Plan {
 }
 
 /// This reads the moment's tail, so a damaged one stops the command before it has changed anything.
-fn segments_of(setup: &Setup, survey: &Survey) -> Result<Segments, StoreError> {
+fn read_chosen(setup: &Setup, survey: &Survey) -> Result<Chosen, StoreError> {
     let choice = &survey.choice;
     if !choice.moment.has_tail() {
-        return Ok(losses::of_manifest(&choice.manifest));
+        return Ok(Chosen { segments: losses::of_manifest(&choice.manifest), outline: None });
     }
-    let segments = losses::of_mirror(&choice.moment.load(setup, &survey.bucket, choice.manifest.clone())?);
+    let mirror = choice.moment.load(setup, &survey.bucket, choice.manifest.clone())?;
+    let chosen = Chosen { segments: losses::of_mirror(&mirror), outline: Some(outline(&mirror)) };
+    drop(mirror);
     empty_cache(setup)?;
-    Ok(segments)
+    Ok(chosen)
+}
+
+fn takes_moment(latest: &Latest, takes_latest: bool) -> bool {
+    !takes_latest || matches!(latest, Latest::Checkpoint)
 }
 
 fn manifest_of<'a>(survey: &'a Survey, latest: &'a Latest, takes_latest: bool) -> &'a Manifest {
@@ -189,7 +203,7 @@ impl Planner<'_> {
             Latest::Rescue(rescued) => (rescued.own.at, rescued.own.wall_ms),
         };
         let takes_latest = self.request.at_wall_ms.is_none_or(|at| at >= latest_wall_ms);
-        let usage = self.survey.bucket.usage_of(manifest_of(&self.survey, &latest, takes_latest))?;
+        let usage = self.usage(&latest, takes_latest)?;
         if usage.missing > 0 && !self.request.force {
             self.objections.raise(missing_advice(usage.missing))?;
         }
@@ -217,6 +231,15 @@ impl Planner<'_> {
         Ok(Plan { survey: self.survey, latest, takes_latest, outcome })
     }
 
+    /// Compares the state to restore with the objects that are there.
+    fn usage(&self, latest: &Latest, takes_latest: bool) -> Result<BucketUsage, StoreError> {
+        let bucket = &self.survey.bucket;
+        Ok(match self.chosen.outline.as_ref().filter(|_| takes_moment(latest, takes_latest)) {
+            Some((manifest, live_bytes)) => BucketUsage { live_bytes: *live_bytes, ..bucket.usage_of(manifest)? },
+            None => bucket.usage_of(manifest_of(&self.survey, latest, takes_latest))?,
+        })
+    }
+
     /// What the latest state has beyond the chosen checkpoint.
     fn losses(&self, latest: &Latest) -> Result<Vec<Loss>, StoreError> {
         let segments = match latest {
@@ -224,7 +247,7 @@ impl Planner<'_> {
             Latest::Journal(follower) => losses::of_mirror(follower.mirror()),
             Latest::Rescue(rescued) => losses::of_manifest(&rescued.manifest),
         };
-        Ok(losses::between(&self.chosen, &segments))
+        Ok(losses::between(&self.chosen.segments, &segments))
     }
 
     /// Returns the time of the last sign, if that shows a group which the state at `latest` lacks.
