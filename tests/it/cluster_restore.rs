@@ -444,6 +444,7 @@ fn a_restore_judges_the_objects_that_only_the_state_before_a_deletion_has() {
     let (broker, deleted_ms) = after_a_deletion();
     let back_ends = with_empty_database(&broker.back_ends);
     let request = RestoreRequest { at_wall_ms: Some(deleted_ms), ..FORCED };
+    assert_eq!(dry_run(&back_ends, FORCED).outcome.later_wall_ms, Some(deleted_ms));
     assert!(dry_run(&back_ends, request).outcome.live_bytes > 500_000);
     back_ends.objects.with(|objects| objects.retain(|name, bytes| !name.contains("/data/") || bytes.len() < 500_000));
     assert_eq!(dry_run(&back_ends, request).outcome.missing_objects, 1);

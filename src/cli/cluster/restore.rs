@@ -122,6 +122,12 @@ impl Restore {
         if restored.fenced == Fenced::Everybody && !restored.has_journal {
             lines.push(format!("Whatever was acknowledged after that time {lost}."));
         }
+        if let Some(wall_ms) = restored.later_wall_ms {
+            let time = timestamp(wall_ms);
+            lines.push(format!(
+                "The bucket has a later state, from just before a topic's deletion. --at {time} restores it."
+            ));
+        }
         if let Some(wall_ms) = restored.led_until_wall_ms {
             let until = timestamp(wall_ms);
             lines.push(format!("A leader went on until {until} at least, and the end of its work {lost}."));

@@ -68,6 +68,9 @@ pub struct Restored {
     pub rescue: RescueUse,
     /// The time of the latest state, if an earlier one was chosen.
     pub undo_wall_ms: Option<i64>,
+    /// The time of a state before a deletion that is later than the restored checkpoint. Only `--at` chooses it, because it
+    /// brings the topic back.
+    pub later_wall_ms: Option<i64>,
     /// What the latest state has beyond the chosen one.
     pub losses: Vec<Loss>,
     /// The last sign of a leader that has gone on beyond the latest state. What it has done there is lost.

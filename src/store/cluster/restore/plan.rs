@@ -14,7 +14,7 @@ use crate::store::cluster::follower::{Follower, STALE_BUCKET};
 use crate::store::cluster::format::is_damage;
 use crate::store::cluster::manifest::Manifest;
 use crate::store::cluster::members::LEFT;
-use crate::store::cluster::tails::empty_cache;
+use crate::store::cluster::tails::{Moment, empty_cache};
 use crate::store::cluster::{Progress, Setup};
 
 const FORKED: &str = "another leader has gone on without it";
@@ -216,6 +216,7 @@ impl Planner<'_> {
             has_journal: takes_latest && matches!(latest, Latest::Journal(_)),
             rescue: self.rescue,
             undo_wall_ms: (!takes_latest).then_some(latest_wall_ms),
+            later_wall_ms: self.later_moment(&latest)?,
             losses: if takes_latest { Vec::new() } else { self.losses(&latest)? },
             led_until_wall_ms: self.led_beyond(latest_at)?,
             given_up: std::mem::take(&mut self.given_up),
@@ -229,6 +230,15 @@ impl Planner<'_> {
             None | Some(_) => {}
         }
         Ok(Plan { survey: self.survey, latest, takes_latest, outcome })
+    }
+
+    fn later_moment(&self, latest: &Latest) -> Result<Option<i64>, StoreError> {
+        if self.request.at_wall_ms.is_some() || !matches!(latest, Latest::Checkpoint) {
+            return Ok(None);
+        }
+        let choice = &self.survey.choice;
+        let last = Moment::find(&self.survey.bucket, &choice.checkpoints, Some(i64::MAX))?;
+        Ok(last.map(|moment| moment.wall_ms).filter(|wall_ms| *wall_ms > choice.newest.wall_ms))
     }
 
     /// Compares the state to restore with the objects that are there.
