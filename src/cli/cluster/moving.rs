@@ -14,7 +14,7 @@ use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal::is_kept_file;
 use crate::store::log::is_partition;
-use crate::store::meta::Replica;
+use crate::store::meta::{Birth, Replica};
 use crate::store::names::{META, META_WAL, partition_file};
 use crate::store::os_disk::OsDisk;
 use crate::store::restored::{self, Completeness};
@@ -128,7 +128,7 @@ fn check_source(disk: &OsDisk, root: &Path) -> Result<Source, String> {
         Source::Backup
     } else if restored::is_marked(disk).map_err(|error| error.to_string())? {
         Source::Restored
-    } else if found.is_copy {
+    } else if found.birth == Birth::Copied {
         Source::Copy
     } else {
         Source::StoppedNode

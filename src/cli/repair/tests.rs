@@ -206,7 +206,7 @@ impl Data {
             notes: BootNotes::read(&self.disk).unwrap(),
             refused: None,
             started: false,
-            is_copy: false,
+            birth: crate::store::meta::Birth::Same,
             flaws: Vec::new(),
         }
     }

@@ -153,7 +153,7 @@ pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), S
 
 /// How `meta.db` relates to the file on which a broker was started last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Birth {
+pub enum Birth {
     Same,
     Copied,
     /// No broker has recorded a birth time, or this file system has none.

@@ -30,8 +30,7 @@ pub struct InspectedMeta {
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
     pub started: bool,
-    /// Whether the files are known not to be those on which the last broker ran.
-    pub is_copy: bool,
+    pub birth: Birth,
     /// The damage that leaves the rows readable.
     pub flaws: Vec<String>,
 }
@@ -76,7 +75,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     meta.checksum.needed = expected(stored, notes.as_ref(), boot.clean).needed;
     let lost = meta.checksum.lost_commits();
     let (refused, flaws) = (refused.or(lost.clone()), lost.into_iter().collect());
-    Ok(InspectedMeta { rows, journal, boot, notes, refused, started, is_copy: birth == Birth::Copied, flaws })
+    Ok(InspectedMeta { rows, journal, boot, notes, refused, started, birth, flaws })
 }
 
 /// A temporary directory that is removed on drop.

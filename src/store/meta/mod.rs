@@ -22,7 +22,7 @@ mod subscriptions;
 
 pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
 use checksum::{Checksum, SCHEMA};
-pub use copied::{STOPPED, accept_backup, accept_copy};
+pub use copied::{Birth, STOPPED, accept_backup, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
