@@ -27,6 +27,8 @@ class Stage:
         # The earliest releases know no setting of a cluster.
         self.broker.settings.remove("cluster.node_id=1")
         self.saved_at = ""
+        # An earlier release leaves no sign of life, so a restore cannot tell that its leader has died.
+        self.force = [] if before == present else ["--force"]
 
     def run(self, *words: str | Path) -> str:
         """Runs a command of the broker's present program, with its variables."""
@@ -121,7 +123,7 @@ def lose_database(stage: Stage) -> str:
 
 def go_back(stage: Stage) -> str:
     stage.destroy()
-    return stage.run("cluster", "restore", "--at", stage.saved_at)
+    return stage.run("cluster", "restore", "--at", stage.saved_at, *stage.force)
 
 
 def leave_database(stage: Stage) -> str:
