@@ -11,7 +11,7 @@ use oncelog::config::Durability::{Relaxed, Strict};
 use oncelog::server::Dependencies;
 
 use crate::broker::TestBroker;
-use crate::process::child::run;
+use crate::process::child::{eventually, run};
 use crate::process::oncelog;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
@@ -142,7 +142,9 @@ fn of_two_topics_with_one_directory_the_one_in_it_keeps_it() {
         broker.stop();
         broker.start_again(ignoring_case);
         holds(&broker, keeper, 0, 2);
-        assert_eq!((write(&broker, keeper, 1), is_ready(&broker)), (0, true));
+        assert_eq!(write(&broker, keeper, 1), 0);
+        // The partition counts as damaged until this run has read it.
+        eventually("readiness", || is_ready(&broker).then_some(()));
     }
 }
 
