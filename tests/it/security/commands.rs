@@ -184,9 +184,9 @@ fn each_start_follows_the_declaration() {
 
     let changes = site.0.log().matches("oncelog::audit").count();
     site.restart(&[SECURED]);
+    assert_eq!(site.0.log().matches("oncelog::audit").count(), changes);
     site.ok(&["topic create c", ALICE]);
     assert!(site.0.log().contains("users that are not declared stay"));
-    assert_eq!(site.0.log().matches("oncelog::audit").count(), changes);
 
     site.restart(&[SECURED, "remove_undeclared = true", "acls = 'deny bob All cluster'"]);
     site.fails(&["topic", ALICE], "SASL_AUTHENTICATION_FAILED");
