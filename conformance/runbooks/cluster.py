@@ -10,12 +10,14 @@ import subprocess
 import time
 from collections.abc import Iterable
 
-import load
-import page
-from broker import until
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewPartitions
+
+# isort: split
+import load
+import page
+from broker import until
 from database import Database
 from launch import ENVIRONMENT, reserve_port
 from reader import Reader, RunbookMismatch, compare
