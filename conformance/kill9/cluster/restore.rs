@@ -67,7 +67,8 @@ pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     assert_says(&cluster.nodes[1].output(&["cluster", "status"], 0), ADVICE);
     assert_says(&cluster.nodes[1].output(DOCTOR, 1), ADVICE);
     assert_stays_down(cluster);
-    assert_says(&cluster.nodes[1].output(RESTORE, 0), "with all that the database still had");
+    // With this checkpoint interval, the watch for a living leader would take half a minute.
+    assert_says(&cluster.nodes[1].output(FORCE, 0), "with all that the database still had");
     cluster.leader();
     assert_goes_on(cluster);
 }
