@@ -63,7 +63,8 @@ pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     relay.set(Link::Open);
     cluster.nodes.iter_mut().for_each(|node| node.await_unready(HALTED));
     assert_says(&database.standby().sql("SELECT halted FROM oncelog.cluster"), "has lost confirmed data");
-    assert_eq!(cluster.nodes[1].metric("halted"), 1.0);
+    // A leader saves its rescue first, and sets the metric once it has started over.
+    wait("the halt in the metrics", || cluster.nodes[1].metric("halted") > 0.0);
     assert_says(&cluster.nodes[1].output(&["cluster", "status"], 0), ADVICE);
     assert_says(&cluster.nodes[1].output(DOCTOR, 1), ADVICE);
     assert_stays_down(cluster);
