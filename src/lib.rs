@@ -18,6 +18,7 @@ mod http_client;
 pub mod known_bugs;
 pub mod metrics;
 pub mod net;
+pub mod panics;
 pub mod payload;
 pub mod postgres;
 pub mod runtime;

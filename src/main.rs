@@ -72,6 +72,7 @@ impl Failure {
 }
 
 fn main() -> ExitCode {
+    oncelog::panics::end_process_on_panic();
     match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) if failure.is_reader_gone() => ExitCode::SUCCESS,

@@ -138,9 +138,10 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "payload",
-        may_use: &["payload", "auth", "engine", "config"],
+        may_use: &["payload", "panics", "auth", "engine", "config"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
+    Layer { part: "panics", may_use: &["panics"], may_not_hold: &["kafka_protocol", "rusqlite"] },
     Layer {
         part: "client",
         may_use: &["client", "auth", "wire", "engine", "config", "clock"],

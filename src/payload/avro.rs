@@ -20,7 +20,6 @@ const MAX_DECIMAL_BYTES: usize = 128;
 const MAX_SCALE: u64 = 300;
 /// The library counts a union and its value as two levels. Without optimization each takes 35 KiB of a stack of 2 MiB.
 const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
-const PARSER_STACK_BYTES: usize = 32 << 20;
 const PARSER_FAILED: &str = "its parser has failed";
 /// About 20 MB while a schema is parsed.
 const MAX_COPIES: usize = 65_536;
@@ -47,9 +46,7 @@ impl Schemas {
             fields.push(json!({"name": format!("f{}", fields.len()), "type": json}));
         }
         // The library parses a list of schemas in any order, but the fields of a record one after the other.
-        let parse = move || Schema::parse(json!({"type": "record", "name": "__all", "fields": fields}));
-        let parser = std::thread::Builder::new().stack_size(PARSER_STACK_BYTES).spawn(parse);
-        let all = parser.map_err(|error| error.to_string())?.join().map_err(|_| PARSER_FAILED)?;
+        let all = Schema::parse(json!({"type": "record", "name": "__all", "fields": fields}));
         let Schema::Record(all) = all.map_err(|error| error.to_string())? else { return Err(PARSER_FAILED.to_owned()) };
         let mut references: Vec<Schema> = all.fields.into_iter().map(|field| field.schema).collect();
         let main = references.pop().ok_or(PARSER_FAILED)?;

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 pub use registry::Registry;
 use registry::{Failure, Found};
+use schema::{Parts, Schema, Source};
 pub use search::Search;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -79,6 +80,21 @@ fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
     Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
 }
 
+fn meaning(schema: &Schema, body: &[u8]) -> Meaning {
+    match schema.decode(body) {
+        Ok(json) => Meaning::Decoded { format: schema.format(), json },
+        Err(flaw) => Meaning::Undecoded(flaw.to_string()),
+    }
+}
+
+/// Decodes what follows a schema id, with a schema that is at hand. Each of the `references` is a name and a text.
+pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[u8]) -> Meaning {
+    let source = |(name, text): &(&str, &str)| Source { name: (*name).to_owned(), text: (*text).to_owned() };
+    let references: Vec<Source> = references.iter().map(source).collect();
+    let parsed = Schema::parse(kind, text, &references, &mut Parts::default());
+    parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, body))
+}
+
 /// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
 pub struct Decoder {
     registry: Option<(Arc<Registry>, Handle)>,
@@ -119,9 +135,8 @@ impl Decoder {
             self.waited += began.elapsed();
             found
         });
-        let meaning = match schema.as_ref().map(|schema| (schema.format(), schema.decode(body))) {
-            Ok((format, Ok(json))) => Meaning::Decoded { format, json },
-            Ok((_, Err(flaw))) => Meaning::Undecoded(flaw.to_string()),
+        let meaning = match schema {
+            Ok(schema) => meaning(schema, body),
             Err(Failure::OfSchema(why)) => Meaning::Undecoded(why.clone()),
             Err(Failure::Away(why) | Failure::Unanswered(why)) => Meaning::Unanswered(why.clone()),
         };

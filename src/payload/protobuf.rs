@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Buf;
 use prost::Message;
+use prost::encoding::{WireType, decode_key, decode_varint};
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, MessageOptions};
 use prost_reflect::{
@@ -19,6 +20,9 @@ const MAX_READS: usize = 40_000;
 /// A read of a number relies on this many bytes staying there.
 const READ_BYTES: usize = 16;
 const MAIN_FILE: &str = "(the schema)";
+/// The numbers of `message_type` and `nested_type` in descriptor.proto.
+const MESSAGE_OF_FILE: u32 = 4;
+const MESSAGE_OF_MESSAGE: u32 = 3;
 
 /// Confluent's serializers know these files, so they are not registered as references. Each row has the file, its package,
 /// and the message.
@@ -76,7 +80,7 @@ fn add(pool: &mut DescriptorPool, name: &str, text: &str, parts: &mut Parts) -> 
 /// A registry holds the text of a file, or its descriptor in base64.
 fn read(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
     if let Ok(descriptor) = BASE64_STANDARD.decode(text.trim()) {
-        return FileDescriptorProto::decode(&*descriptor).map_err(|_| "it is not a descriptor".to_owned());
+        return read_descriptor(&descriptor);
     }
     if nesting(text) > MAX_DEPTH {
         return Err(Flaw::TooDeep.to_string());
@@ -84,17 +88,58 @@ fn read(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
     protox_parse::parse(name, text).map_err(|error| error.to_string())
 }
 
-/// Returns the deepest level of brackets outside strings and comments.
+fn read_descriptor(descriptor: &[u8]) -> Result<FileDescriptorProto, String> {
+    if message_nesting(descriptor) > MAX_DEPTH {
+        return Err(Flaw::TooDeep.to_string());
+    }
+    let mut file = FileDescriptorProto::decode(descriptor).map_err(|_| "it is not a descriptor".to_owned())?;
+    // The library knows no editions. Unless its features say otherwise, an edition is encoded as proto2 is.
+    if file.syntax() == "editions" {
+        file.syntax = None;
+    }
+    Ok(file)
+}
+
+/// Returns how deep the messages of a file's descriptor are nested, as far as it can be read.
+fn message_nesting(descriptor: &[u8]) -> usize {
+    let (mut open, mut deepest) = (vec![descriptor], 0);
+    while let Some(mut rest) = open.pop().filter(|_| deepest <= MAX_DEPTH) {
+        let Some((number, content)) = next_field(&mut rest) else { continue };
+        let holds_message = number == if open.is_empty() { MESSAGE_OF_FILE } else { MESSAGE_OF_MESSAGE };
+        open.push(rest);
+        if holds_message {
+            deepest = deepest.max(open.len());
+            open.push(content);
+        }
+    }
+    deepest
+}
+
+/// Returns the number of the next field, and its content if it has a length.
+fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
+    let (number, kind) = decode_key(rest).ok()?;
+    let length = match kind {
+        WireType::LengthDelimited => usize::try_from(decode_varint(rest).ok()?).ok()?,
+        WireType::Varint => return decode_varint(rest).ok().map(|_| (number, &[][..])),
+        WireType::SixtyFourBit => 8,
+        WireType::ThirtyTwoBit => 4,
+        WireType::StartGroup | WireType::EndGroup => 0,
+    };
+    Some((number, rest.split_off(..length)?))
+}
+
+/// Returns the deepest level of braces outside strings and comments.
 fn nesting(mut rest: &str) -> usize {
     let (mut depth, mut deepest) = (0_usize, 0);
     while let Some(first) = rest.chars().next() {
         let mut after = rest.get(first.len_utf8()..).unwrap_or_default();
         match first {
-            '{' | '<' | '[' => depth += 1,
-            '}' | '>' | ']' => depth = depth.saturating_sub(1),
+            '{' => depth += 1,
+            '}' => depth = depth.saturating_sub(1),
             '/' if after.starts_with('*') => {
                 after = after.get(1..).and_then(|it| it.split_once("*/")).unwrap_or_default().1
             }
+            '/' if !after.starts_with('/') => {}
             '/' | '#' => after = after.split_once('\n').unwrap_or_default().1,
             '"' | '\'' => {
                 let mut is_escaped = false;
@@ -168,7 +213,7 @@ pub(super) fn decode(file: &FileDescriptor, mut body: &[u8], out: &mut Writer) -
 /// Reads the path of the message among those of its file. An empty path stands for the first one.
 fn message_type(file: &FileDescriptor, body: &mut &[u8]) -> Option<MessageDescriptor> {
     let mut next = || {
-        let zigzag = prost::encoding::decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
+        let zigzag = decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
         usize::try_from(zigzag / 2).ok()
     };
     let length = next()?;

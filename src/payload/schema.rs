@@ -1,6 +1,7 @@
 //! A parsed schema of any format, and the limits within which values are decoded.
 
 use super::{avro, json, protobuf};
+use crate::panics::{Panicked, contain};
 
 pub(super) const MAX_VALUE_BYTES: usize = 1 << 20;
 pub(super) const MAX_JSON_BYTES: usize = 2 << 20;
@@ -9,6 +10,8 @@ pub(super) const MAX_DEPTH: usize = 64;
 const MAX_PARTS: usize = 8_192;
 const MAX_NAME_BYTES: usize = 512;
 const PART_BYTES: usize = 256;
+/// Parsers recurse, and a chain of references can be thousands of levels deep although each is within the limit.
+const PARSER_STACK_BYTES: usize = 32 << 20;
 
 /// Counts the types and fields of a schema and its references, before a library builds them.
 #[derive(Default)]
@@ -39,6 +42,8 @@ pub(super) enum Flaw {
     TooDeep,
     #[error("it is larger than 1 MiB, or has too many parts")]
     TooLarge,
+    #[error("the decoder has failed at it")]
+    DecoderFailed,
 }
 
 /// The text of a schema, with the name by which others refer to it.
@@ -57,12 +62,18 @@ pub(super) enum Schema {
 impl Schema {
     /// `kind` is the registry's name for the format. Each of the `references` comes after those that it needs.
     pub(super) fn parse(kind: &str, text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
-        let parsed = match kind {
+        let mut parse = || match kind {
             "AVRO" => avro::Schemas::parse(text, references, parts).map(|schemas| Self::Avro(Box::new(schemas))),
             "PROTOBUF" => protobuf::parse(text, references, parts).map(Self::Protobuf),
             "JSON" => Ok(Self::Json),
             _ => Err(format!("its type is {kind:?}")),
         };
+        let parsed = std::thread::scope(|scope| {
+            let parser = std::thread::Builder::new().name("schemas".to_owned()).stack_size(PARSER_STACK_BYTES);
+            let parser = parser.spawn_scoped(scope, || contain(&mut parse)).map_err(|error| error.to_string())?;
+            let parsed = parser.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            parsed.unwrap_or_else(|Panicked(message)| Err(format!("its parser has failed: {message}")))
+        });
         parsed.map_err(|why| format!("its schema cannot be read: {why:.200}"))
     }
 
@@ -79,6 +90,10 @@ impl Schema {
         if body.len() > MAX_VALUE_BYTES {
             return Err(Flaw::TooLarge);
         }
+        contain(|| self.write_json(body)).unwrap_or(Err(Flaw::DecoderFailed))
+    }
+
+    fn write_json(&self, body: &[u8]) -> Result<String, Flaw> {
         let mut out = json::Writer::default();
         match self {
             Self::Avro(schemas) => schemas.decode(body, &mut out),

@@ -1,7 +1,9 @@
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::schema::{Flaw, MAX_VALUE_BYTES, Parts, Schema, Source};
-use super::{csv, unframe};
+use super::{Meaning, csv, decode_with, unframe};
 
 fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Schema, String> {
     Schema::parse(kind, text, references, &mut Parts::default())
@@ -213,5 +215,42 @@ fn references_may_share_a_type() {
                 assert!(!is_read && why.contains("two different definitions of shop.Currency"), "{second}: {why}")
             }
         }
+    }
+}
+
+/// A field of a descriptor that has a length.
+fn field(number: u8, content: &[u8]) -> Vec<u8> {
+    let mut bytes = vec![number << 3 | 2];
+    prost::encoding::encode_varint(content.len() as u64, &mut bytes);
+    [&bytes, content].concat()
+}
+
+#[test]
+fn a_descriptor_is_decoded_or_gets_a_reason_whatever_its_parser_makes_of_it() {
+    let string_field = |more: &[u8]| field(2, &[&field(1, b"s"), &b"\x18\x01\x20\x01\x28\x09"[..], more].concat());
+    let message = |more: &[u8]| [field(1, b"M"), string_field(more)].concat();
+    let nested = |depth| (1..depth).fold(message(b""), |inner, _| [message(b""), field(3, &inner)].concat());
+    let file = |message: &[u8], syntax: &[u8]| [field(4, message), field(12, syntax)].concat();
+    for (descriptor, expected) in [
+        (file(&message(b""), b"editions"), r#"{"s":"x"}"#),
+        (file(&message(b""), b"proto4"), "its parser has failed"),
+        (file(&message(b""), b"Proto3"), "its parser has failed"),
+        (file(&nested(60), b"proto3"), r#"{"s":"x"}"#),
+        (file(&nested(90), b"proto3"), "nested deeper"),
+    ] {
+        let shown = match decode_with("PROTOBUF", &BASE64_STANDARD.encode(descriptor), &[], b"\0\x0a\x01x") {
+            Meaning::Decoded { json, .. } => json,
+            other => format!("{other:?}"),
+        };
+        assert!(shown.contains(expected), "{shown}");
+    }
+}
+
+#[test]
+fn no_option_hides_the_nesting_of_a_schema() {
+    for before in ["option (o) = { [a/b]: 1 };", "option (o) = { >> };", "option (o) = { ]] };"] {
+        let text = format!("message A {{ {before} ").repeat(70) + &"}".repeat(70);
+        let why = parse("PROTOBUF", &text, &[]).err().unwrap();
+        assert!(why.contains("nested deeper than 64"), "{before}: {why}");
     }
 }

@@ -1,11 +1,8 @@
 //! `oncelog-sim` runs the simulator for a given time, for one seed, or with a known bug enabled. It also runs the sweep.
-//!
-//! If panics abort, as in the release profile, seeds run in a worker process that is restarted after each violation.
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use oncelog_sim::known_bugs::{ALL, Bug, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
@@ -20,8 +17,6 @@ struct Options {
     seed: Option<u64>,
     first: u64,
     bug: Option<(Bug, &'static str)>,
-    /// Whether this process runs seeds for a parent and prints each result.
-    worker: bool,
     /// Fresh seeds run until this many turns are reached, however long that takes.
     turns: Option<u64>,
     mode: Mode,
@@ -47,13 +42,10 @@ const USAGE: &str = "usage: oncelog-sim [--cluster] [--seconds S | --turns N] [-
 const VIOLATIONS_MAX: u64 = 10;
 /// Lines of a run's trace that are printed.
 const TRACED: usize = 3_000;
-/// The prefix of a worker's result line.
-const DONE: &str = "done";
 
 fn main() -> ExitCode {
     match asked() {
         Ok(Some(asked)) if asked.sweeps => sweep(&asked),
-        Ok(Some(asked)) if asked.worker => work(&asked),
         Ok(Some(asked)) => go(&asked),
         Ok(None) => ExitCode::SUCCESS,
         Err(why) => {
@@ -70,7 +62,6 @@ fn asked() -> Result<Option<Options>, String> {
         seed: None,
         first: fresh << 20,
         bug: None,
-        worker: false,
         turns: None,
         mode: Mode::Node,
         sweeps: false,
@@ -100,7 +91,6 @@ fn asked() -> Result<Option<Options>, String> {
             "--point" => asked.point = Some(number()? as usize),
             "--every" => asked.every = number()?.max(1) as usize,
             "--script" => asked.script = Some(words.next().ok_or("--script wants a name")?),
-            "--worker" => asked.worker = true,
             "--mutant" => {
                 let name = words.next().ok_or("--mutant wants a name")?;
                 let found = ALL
@@ -117,7 +107,7 @@ fn asked() -> Result<Option<Options>, String> {
     Ok(Some(asked))
 }
 
-/// Runs the sweep on all cores. It needs panics that unwind to go on after a violation.
+/// Runs the sweep on all cores.
 fn sweep(asked: &Options) -> ExitCode {
     let (script, skip) = (asked.script.as_deref(), asked.point.unwrap_or(0));
     let every = if asked.point.is_some() { usize::MAX } else { asked.every };
@@ -141,14 +131,7 @@ fn go(asked: &Options) -> ExitCode {
     let began = Instant::now();
     let mut sum = Totals::default();
     println!("from seed {}", asked.seed.unwrap_or(asked.first));
-    if cfg!(panic = "abort") {
-        if let Err(error) = with_workers(asked, &mut sum) {
-            eprintln!("{error}");
-            return ExitCode::from(2);
-        }
-    } else {
-        in_this_process(asked, &mut sum);
-    }
+    run_seeds(asked, &mut sum);
     let rate = sum.turns as f64 / began.elapsed().as_secs_f64().max(0.001);
     let [attempts, committed, aborted, batches] = sum.counts;
     println!(
@@ -173,7 +156,7 @@ impl Totals {
     }
 }
 
-fn in_this_process(asked: &Options, sum: &mut Totals) {
+fn run_seeds(asked: &Options, sum: &mut Totals) {
     let began = Instant::now();
     let mut seed = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
@@ -185,69 +168,6 @@ fn in_this_process(asked: &Options, sum: &mut Totals) {
         }
         seed = seed.wrapping_add(1);
     }
-}
-
-/// Runs seeds until the time is over, or until one ends the process.
-fn work(asked: &Options) -> ExitCode {
-    let began = Instant::now();
-    let mut sum = Totals::default();
-    let mut seed = asked.seed.unwrap_or(asked.first);
-    while !sum.is_enough(asked, began) {
-        let verdict = run_in(asked.mode, seed, asked.bug.map(|(bug, _)| bug), false);
-        sum.add(verdict.turns, verdict.counts);
-        let [attempts, committed, aborted, batches] = verdict.counts;
-        println!("{DONE} {} {attempts} {committed} {aborted} {batches}", verdict.turns);
-        seed = seed.wrapping_add(1);
-    }
-    ExitCode::SUCCESS
-}
-
-fn with_workers(asked: &Options, sum: &mut Totals) -> std::io::Result<()> {
-    let began = Instant::now();
-    let first = asked.seed.unwrap_or(asked.first);
-    while !sum.is_enough(asked, began) {
-        let left = asked.seconds.saturating_sub(began.elapsed().as_secs()).max(1);
-        let seed = first.wrapping_add(sum.seeds).to_string();
-        let mut worker = Command::new(std::env::current_exe()?);
-        worker.args(["--worker", if asked.seed.is_some() { "--seed" } else { "--from" }, seed.as_str()]);
-        match asked.turns {
-            Some(turns) => worker.args(["--turns", turns.saturating_sub(sum.turns).to_string().as_str()]),
-            None => worker.args(["--seconds", left.to_string().as_str()]),
-        };
-        worker.args((asked.mode == Mode::Cluster).then_some("--cluster"));
-        if let Some((_, name)) = asked.bug {
-            worker.args(["--mutant", name]);
-        }
-        let mut worker = worker.stdout(Stdio::piped()).spawn()?;
-        let said = worker.stdout.take().map(|out| follow(BufReader::new(out), sum)).transpose()?.unwrap_or_default();
-        if !worker.wait()?.success() {
-            println!("seed {}: {said}", first.wrapping_add(sum.seeds));
-            let mode = if asked.mode == Mode::Cluster { " --cluster" } else { "" };
-            println!("what led to it: cargo run -p oncelog-sim --{mode} --seed {}", first.wrapping_add(sum.seeds));
-            sum.violations += 1;
-            sum.add(0, [0; 4]);
-        }
-    }
-    Ok(())
-}
-
-/// Adds a worker's results to `sum`. Returns any trailing output that is not a result.
-fn follow(lines: impl BufRead, sum: &mut Totals) -> std::io::Result<String> {
-    let mut last = Vec::new();
-    for line in lines.lines() {
-        let line = line?;
-        match line.strip_prefix(DONE) {
-            Some(figures) => {
-                let figures: Vec<u64> = figures.split_whitespace().filter_map(|word| word.parse().ok()).collect();
-                let at = |n: usize| figures.get(n).copied().unwrap_or(0);
-                let count = |n: usize| usize::try_from(at(n)).unwrap_or(0);
-                sum.add(at(0), [count(1), count(2), count(3), count(4)]);
-                last.clear();
-            }
-            None => last.push(line),
-        }
-    }
-    Ok(last.join("\n"))
 }
 
 fn report(verdict: &Verdict) {

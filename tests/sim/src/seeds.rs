@@ -37,11 +37,6 @@ fn listen() {
             if !RUNS.with(std::cell::Cell::get) {
                 return others(panic);
             }
-            if cfg!(panic = "abort") {
-                // The process is about to abort, so the message is printed for the parent.
-                println!("{panic}");
-                return;
-            }
             SAID.with(|said| {
                 // Only the first panic is kept, because later ones during unwinding result from it.
                 said.borrow_mut().get_or_insert_with(|| panic.to_string());
