@@ -20,6 +20,7 @@ mod meta;
 mod names;
 mod requests;
 mod sasl;
+mod schemas;
 mod segments;
 
 use std::path::Path;
@@ -45,6 +46,10 @@ const TARGETS: &[Target] = &[
     Target { name: "meta", seeds: meta::seeds, check: meta::check },
     Target { name: "journal", seeds: journal::seeds, check: journal::check },
     Target { name: "config", seeds: config::seeds, check: config::check },
+    Target { name: "avro", seeds: schemas::avro_seeds, check: schemas::check_avro },
+    Target { name: "protobuf", seeds: schemas::protobuf_seeds, check: schemas::check_protobuf },
+    Target { name: "descriptor", seeds: schemas::descriptor_seeds, check: schemas::check_descriptor },
+    Target { name: "json", seeds: schemas::json_seeds, check: schemas::check_json },
 ];
 
 static CHOSEN: LazyLock<&Target> = LazyLock::new(|| {
@@ -53,16 +58,18 @@ static CHOSEN: LazyLock<&Target> = LazyLock::new(|| {
 });
 
 #[cfg(feature = "libfuzzer")]
-libfuzzer_sys::fuzz_target!(init: write_seeds(), |input: &[u8]| (CHOSEN.check)(input));
+libfuzzer_sys::fuzz_target!(init: set_up(), |input: &[u8]| (CHOSEN.check)(input));
 
 /// Without libFuzzer, it checks the files that its arguments name.
 #[cfg(not(feature = "libfuzzer"))]
 fn main() {
-    write_seeds();
+    set_up();
     env::args_os().skip(1).for_each(|path| (CHOSEN.check)(&fs::read(path).unwrap()));
 }
 
-fn write_seeds() {
+/// Panics end the process as they do the broker's, so one that is contained is no finding.
+fn set_up() {
+    oncelog::panics::end_process_on_panic();
     let Some(dir) = env::var_os("FUZZ_SEEDS") else { return };
     for (number, seed) in (CHOSEN.seeds)().iter().enumerate() {
         fs::write(Path::new(&dir).join(format!("seed-{number}")), seed).unwrap();
