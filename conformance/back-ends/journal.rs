@@ -158,18 +158,21 @@ fn withdrawal(journal: &mut dyn SharedJournal) {
     let (first, second, twin) = (member(1, 10, "a"), member(2, 20, "b"), member(1, 11, "c"));
     [&first, &second].into_iter().for_each(|me| drop(journal.announce(Some(me), false).unwrap()));
     for (node, writer) in [(1, 11), (1, 20), (2, 10), (3, 10)] {
-        assert_eq!((journal.withdraw(node, writer), journal.forget(node)), (Ok(()), Ok(())));
+        assert_eq!((journal.withdraw(node, writer), journal.forget(node, None)), (Ok(()), Ok(())));
         assert_eq!(rows(journal), (vec![first.clone(), second.clone()], vec![]), "node {node}, writer {writer}");
     }
     journal.withdraw(1, 10).unwrap();
     assert_eq!(rows(journal), (vec![second.clone()], vec![first]));
     // The next process gets the row at once, and late calls about the last one leave it.
     journal.announce(Some(&twin), false).unwrap();
-    assert_eq!((journal.withdraw(1, 10), journal.forget(1)), (Ok(()), Ok(())));
+    assert_eq!((journal.withdraw(1, 10), journal.forget(1, None)), (Ok(()), Ok(())));
     assert_eq!(rows(journal), (vec![twin.clone(), second.clone()], vec![]));
     [(1, 11), (2, 20)].into_iter().for_each(|(node, writer)| journal.withdraw(node, writer).unwrap());
-    journal.forget(2).unwrap();
+    journal.forget(2, None).unwrap();
     assert_eq!(rows(journal), (vec![], vec![twin]));
+    journal.announce(Some(&second), false).unwrap();
+    [1, 2].into_iter().for_each(|node| journal.forget(node, Some(b"gone")).unwrap());
+    assert_eq!(rows(journal), (vec![second], vec![member(1, 11, "gone")]));
     reset(journal);
     assert_eq!(rows(journal), (vec![], vec![]));
 }

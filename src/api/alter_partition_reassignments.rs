@@ -1,45 +1,70 @@
-//! AlterPartitionReassignments (45). The only valid assignment is the one that every partition has: a replica on each broker (M-241).
+//! AlterPartitionReassignments (45). No records move, so a reassignment is complete when it is stored (M-241).
 
-use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
+use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
-use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::nodes;
 use crate::engine::Refusal;
+use crate::engine::catalog::{Brokers, Reassignment, Topic};
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+type Refused = (Refusal, String);
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterPartitionReassignmentsRequest = call.decode()?;
-    let mut codes = Codes::new(ctx, call);
-    let (catalog, nodes) = (ctx.broker.catalog(), nodes::ids(ctx, call));
-    let responses = request.topics.into_iter().map(|requested| {
-        let topic = catalog.topic(&requested.name);
-        let partition = |partition: &ReassignablePartition| {
-            let exists = topic.is_some_and(|topic| topic.part(partition.partition_index).is_some());
-            let refused = check(exists, partition.replicas.as_deref(), &nodes).err();
-            ReassignablePartitionResponse::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_code(codes.of(refused.map(|(refusal, _)| refusal)))
-                .with_error_message(refused.map(|(_, message)| StrBytes::from_static_str(message)))
+    let (catalog, brokers) = (ctx.broker.catalog(), nodes::brokers(ctx));
+    let may_change_factor = request.allow_replication_factor_change;
+    let (mut codes, mut responses) = (Codes::new(ctx, call), Vec::new());
+    for ReassignableTopic { name, partitions, .. } in request.topics {
+        let topic = catalog.topic(&name).map(|topic| &**topic);
+        let checked: Vec<_> = partitions.iter().map(|it| check(topic, it, &brokers, may_change_factor)).collect();
+        let lists: Vec<(i32, Vec<i32>)> = checked.iter().flatten().cloned().collect();
+        let stored = match topic.filter(|_| ctx.broker.leadership().is_some() && !lists.is_empty()) {
+            Some(topic) => ctx.broker.reassign(&call.author(), Reassignment { topic: topic.id, lists }).await,
+            None => Ok(()),
         };
-        let partitions = requested.partitions.iter().map(partition).collect();
-        ReassignableTopicResponse::default().with_name(requested.name.clone()).with_partitions(partitions)
-    });
-    let responses = responses.collect();
+        let results = partitions.iter().zip(checked).map(|(partition, checked)| {
+            let ((), code, message) = codes.split(checked.and(stored.map_err(unstored)));
+            let response = ReassignablePartitionResponse::default().with_partition_index(partition.partition_index);
+            response.with_error_code(code).with_error_message(message)
+        });
+        responses.push(ReassignableTopicResponse::default().with_name(name).with_partitions(results.collect()));
+    }
     let response = AlterPartitionReassignmentsResponse::default().with_responses(responses);
-    call.encode(&response.with_allow_replication_factor_change(request.allow_replication_factor_change))
+    call.encode(&response.with_allow_replication_factor_change(may_change_factor))
 }
 
-/// A null replica list cancels a reassignment in progress.
-fn check(exists: bool, replicas: Option<&[BrokerId]>, nodes: &[BrokerId]) -> Result<(), (Refusal, &'static str)> {
-    match replicas {
-        _ if !exists => Err((Refusal::UnknownTopicOrPartition, "There is no such partition.")),
-        None => Err((Refusal::NoReassignmentInProgress, "The partition is not being moved.")),
-        Some(wanted) if wanted.len() == nodes.len() && nodes.iter().all(|node| wanted.contains(node)) => Ok(()),
-        Some(_) if nodes.len() > 1 => Err((Refusal::InvalidReplicaAssignment, "Every broker must be a replica.")),
-        Some(_) => Err((Refusal::InvalidReplicaAssignment, "The only replica must be on this broker.")),
+/// Returns the partition's number and its new replicas. A null list cancels a reassignment in progress.
+fn check(
+    topic: Option<&Topic>,
+    partition: &ReassignablePartition,
+    brokers: &Brokers,
+    may_change_factor: bool,
+) -> Result<(i32, Vec<i32>), Refused> {
+    let index = partition.partition_index;
+    let topic = topic.filter(|topic| topic.part(index).is_some()).ok_or_else(no_such_partition)?;
+    let Some(wanted) = &partition.replicas else {
+        return Err((Refusal::NoReassignmentInProgress, "The partition is not being moved.".to_owned()));
+    };
+    let wanted: Vec<i32> = wanted.iter().map(|id| id.0).collect();
+    brokers.check_reassignment(&wanted).map_err(|refused| (refused.refusal, refused.message))?;
+    if !may_change_factor && wanted.len() != brokers.replicas_of(topic.replicas.as_deref(), index).len() {
+        return Err((Refusal::InvalidReplicationFactor, "The request forbids another replication factor.".to_owned()));
     }
+    Ok((index, wanted))
+}
+
+fn no_such_partition() -> Refused {
+    (Refusal::UnknownTopicOrPartition, "There is no such partition.".to_owned())
+}
+
+fn unstored(refusal: Refusal) -> Refused {
+    if refusal == Refusal::UnknownTopicOrPartition {
+        return no_such_partition();
+    }
+    // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
+    (Refusal::RequestTimedOut, "The broker cannot store a reassignment at present.".to_owned())
 }

@@ -8,7 +8,9 @@ use kafka_protocol::protocol::StrBytes;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{DENIED, split};
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
+use crate::engine::catalog::{
+    ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, Replicas, TopicSettings, check_name,
+};
 use crate::engine::{Refusal, SortedMap};
 use crate::runtime::messages::CreatedTopic;
 
@@ -26,6 +28,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
     let specs: Vec<CreateTopic> = requested.iter().map(|topic| spec(topic, request.validate_only)).collect();
     let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { SortedMap::new() };
+    let replicas: SortedMap<String, Replicas> =
+        specs.iter().map(|spec| (spec.name.clone(), Replicas::requested(spec))).collect();
     let results =
         if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(Some(&call.author()), specs).await };
     let results = match results {
@@ -36,14 +40,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let hides_settings = |name: &str| {
         call.version >= SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
     };
-    // Every broker counts as a replica, whichever factor was requested (M-230).
-    let replicas = i16::try_from(super::nodes::ids(ctx, call).len()).unwrap_or(i16::MAX);
+    let brokers = super::nodes::brokers(ctx);
+    // This is what Metadata shows, which may differ from what was requested (M-230).
+    let factor = |name: &str| i16::try_from(brokers.replicas_of(replicas.get(name), 0).len()).unwrap_or(i16::MAX);
     let topics = results.into_iter().chain(denied).map(|(name, result)| match result {
         Ok(created) if hides_settings(&name) => {
             bare(&created).with_topic_config_error_code(call.code(Refusal::TopicAuthorizationFailed))
         }
         Ok(created) => success(created, given.get(&name).map_or(&[], Vec::as_slice), ctx.broker.defaults())
-            .with_replication_factor(replicas),
+            .with_replication_factor(factor(&name)),
         // A valid name is refused only for a collision, and that message names the other topic.
         Err((Refusal::InvalidTopic, _)) if !rights.are_unrestricted() && check_name(&name).is_ok() => {
             let message = format!("Topic '{name}' collides with another: the names differ only in '.' and '_'.");

@@ -117,15 +117,17 @@ fn cursor(name: StrBytes, partition: i32) -> Cursor {
     Cursor::default().with_topic_name(name.into()).with_partition_index(partition)
 }
 
-/// No replica is ever out of sync, so the lists of eligible leader replicas are empty (M-237).
+/// The leader is always in sync, so the lists of eligible leader replicas are empty (M-237).
 fn present(topic: &Topic, partitions: Vec<i32>, placement: &Placement) -> ResponseTopic {
     let partition = |index| {
+        let replicas = placement.replicas(topic, index);
         ResponsePartition::default()
             .with_partition_index(index)
-            .with_leader_id(placement.leader)
+            .with_leader_id(placement.leader())
             .with_leader_epoch(topic.leader_epoch(placement.incarnation))
-            .with_replica_nodes(placement.replicas.clone())
-            .with_isr_nodes(placement.replicas.clone())
+            .with_replica_nodes(replicas.all)
+            .with_isr_nodes(replicas.in_sync)
+            .with_offline_replicas(replicas.offline)
             .with_eligible_leader_replicas(Some(Vec::new()))
             .with_last_known_elr(Some(Vec::new()))
     };

@@ -1,4 +1,4 @@
-//! ListPartitionReassignments (46). A single broker never has a reassignment in progress (M-242).
+//! ListPartitionReassignments (46). No reassignment is ever in progress (M-242).
 
 use kafka_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 

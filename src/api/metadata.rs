@@ -251,12 +251,14 @@ fn auto_create_error(refusal: Refusal) -> Refusal {
 /// This broker leads every partition (M-208).
 fn describe_topic(topic: &Topic, placement: &Placement) -> MetadataResponseTopic {
     let partition = |(index, _)| {
+        let replicas = placement.replicas(topic, index);
         MetadataResponsePartition::default()
             .with_partition_index(index)
-            .with_leader_id(placement.leader)
+            .with_leader_id(placement.leader())
             .with_leader_epoch(topic.leader_epoch(placement.incarnation))
-            .with_replica_nodes(placement.replicas.clone())
-            .with_isr_nodes(placement.replicas.clone())
+            .with_replica_nodes(replicas.all)
+            .with_isr_nodes(replicas.in_sync)
+            .with_offline_replicas(replicas.offline)
     };
     MetadataResponseTopic::default()
         .with_name(Some(StrBytes::from_string(topic.name.as_str().to_owned()).into()))

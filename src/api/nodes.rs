@@ -1,10 +1,13 @@
-//! The brokers that clients are told about. The leader leads every partition, and all members count as its replicas.
+//! The brokers that clients are told about. The leader leads every partition, and `engine/catalog/replicas.rs` chooses
+//! its other replicas.
 
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;
 
 use super::convert::text;
 use super::ctx::{Call, Ctx};
+use crate::config::Reads;
+use crate::engine::catalog::{Brokers, Topic};
 use crate::runtime::cluster::Description;
 
 /// A broker, with its address on the listener that received the request (M-209).
@@ -15,11 +18,33 @@ pub(super) struct Node {
     pub(super) rack: Option<StrBytes>,
 }
 
-/// What the description of every partition has.
+/// What the descriptions of all partitions follow from.
 pub(super) struct Placement {
-    pub(super) leader: BrokerId,
-    pub(super) replicas: Vec<BrokerId>,
+    pub(super) brokers: Brokers,
+    /// The brokers that serve the request's listener.
+    pub(super) serving: Vec<BrokerId>,
     pub(super) incarnation: i32,
+}
+
+/// The replicas of one partition. Each is either in sync or offline.
+pub(super) struct ReplicaLists {
+    pub(super) all: Vec<BrokerId>,
+    pub(super) in_sync: Vec<BrokerId>,
+    pub(super) offline: Vec<BrokerId>,
+}
+
+pub(super) fn brokers(ctx: &Ctx) -> Brokers {
+    let leader = ctx.broker.identity().node_id;
+    let Some(view) = ctx.broker.leadership().map(|leadership| leadership.membership.view()) else {
+        return Brokers { leader, registered: [leader].into_iter().collect(), are_all_replicas: false };
+    };
+    let mut contacts = view.members.iter().chain(&*view.lingering).filter_map(|member| member.contact.as_ref());
+    let has_racks = ctx.config.cluster.rack.is_some() || contacts.any(|contact| contact.rack.is_some());
+    Brokers {
+        leader,
+        registered: view.registered.iter().copied().chain([leader]).collect(),
+        are_all_replicas: has_racks || ctx.config.cluster.reads == Reads::Spread,
+    }
 }
 
 /// Returns this broker, and then the followers that serve this listener.
@@ -34,7 +59,7 @@ fn needs_lingering(call: &Call) -> bool {
     call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name) || is_librdkafka(version))
 }
 
-/// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as replicas.
+/// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as in sync.
 pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
     let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
     let own = Node { id, host: text(host), port, rack: None };
@@ -60,8 +85,18 @@ impl Node {
 }
 
 impl Placement {
-    pub(super) fn on(ctx: &Ctx, replicas: Vec<BrokerId>) -> Self {
-        let identity = ctx.broker.identity();
-        Self { leader: BrokerId(identity.node_id), replicas, incarnation: identity.incarnation }
+    pub(super) fn on(ctx: &Ctx, serving: Vec<BrokerId>) -> Self {
+        Self { brokers: brokers(ctx), serving, incarnation: ctx.broker.identity().incarnation }
+    }
+
+    pub(super) fn leader(&self) -> BrokerId {
+        BrokerId(self.brokers.leader)
+    }
+
+    pub(super) fn replicas(&self, topic: &Topic, index: i32) -> ReplicaLists {
+        let all: Vec<BrokerId> =
+            self.brokers.replicas_of(topic.replicas.as_deref(), index).into_iter().map(BrokerId).collect();
+        let (in_sync, offline) = all.iter().partition(|node| self.serving.contains(node));
+        ReplicaLists { all, in_sync, offline }
     }
 }

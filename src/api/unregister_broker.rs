@@ -1,21 +1,34 @@
-//! UnregisterBroker (64) is always refused, because a broker is registered for just as long as it runs.
+//! UnregisterBroker (64) takes a broker that has stopped out of the lists of replicas.
 
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
-use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::nodes;
 use crate::engine::Refusal;
+use crate::runtime::audit::AuditLines;
 
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: UnregisterBrokerRequest = call.decode()?;
-    let nodes = super::nodes::ids(ctx, call);
-    let (refusal, message) = if nodes == [request.broker_id] {
-        (Refusal::InvalidRequest, "This is the only broker of the cluster.".to_owned())
-    } else if nodes.contains(&request.broker_id) {
-        (Refusal::InvalidRequest, "This broker is running. It leaves the cluster when it stops.".to_owned())
-    } else {
-        (Refusal::BrokerIdNotRegistered, format!("Broker ID {} is not currently registered", request.broker_id.0))
+    let unregistered = unregister(ctx, call, request.broker_id.0).await;
+    let ((), code, message) = Codes::new(ctx, call).split(unregistered);
+    call.encode(&UnregisterBrokerResponse::default().with_error_code(code).with_error_message(message))
+}
+
+async fn unregister(ctx: &Ctx, call: &Call, node: i32) -> Result<(), (Refusal, String)> {
+    let registered = nodes::brokers(ctx).registered;
+    if !registered.contains(&node) {
+        return Err((Refusal::BrokerIdNotRegistered, format!("Broker ID {node} is not currently registered")));
+    }
+    let Some(leadership) = ctx.broker.leadership().filter(|_| registered.len() > 1) else {
+        return Err((Refusal::InvalidRequest, "This is the only broker of the cluster.".to_owned()));
     };
-    let response = UnregisterBrokerResponse::default().with_error_code(Codes::new(ctx, call).of(Some(refusal)));
-    call.encode(&response.with_error_message(Some(StrBytes::from_string(message))))
+    if leadership.membership.view().members.iter().any(|member| member.node == node) {
+        return Err((Refusal::InvalidRequest, "This broker is running. Stop it first.".to_owned()));
+    }
+    if !leadership.unregister(node).await {
+        return Err((Refusal::RequestTimedOut, "The broker cannot be unregistered at present.".to_owned()));
+    }
+    let changes = vec![format!("broker unregistered: node {node}")];
+    AuditLines { author: call.author(), changes, before_wall_ms: None }.write();
+    Ok(())
 }

@@ -125,8 +125,11 @@ impl SharedJournal for Journal {
         self.call(async |session| session.commit(Query::Withdraw, &[&node, &writer]).await.map(drop))
     }
 
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
-        self.call(async |session| session.commit(Query::Forget, &[&node]).await.map(drop))
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable> {
+        self.call(async |session| match trace {
+            Some(trace) => session.commit(Query::LeaveTrace, &[&node, &trace]).await.map(drop),
+            None => session.commit(Query::Forget, &[&node]).await.map(drop),
+        })
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

@@ -66,6 +66,7 @@ pub(super) enum Query {
     Roster,
     Withdraw,
     Forget,
+    LeaveTrace,
     Halt,
     Facts,
 }
@@ -80,6 +81,7 @@ impl Query {
             Self::Renew => &[Type::INT4, Type::INT8, Type::BYTEA, Type::BOOL],
             Self::Withdraw => &[Type::INT4, Type::INT8],
             Self::Forget => &[Type::INT4],
+            Self::LeaveTrace => &[Type::INT4, Type::BYTEA],
             Self::Halt => &[Type::TEXT],
         }
     }
@@ -118,6 +120,7 @@ impl Query {
             ),
             Self::Withdraw => format!("UPDATE oncelog.broker SET seen = '-infinity' WHERE node = $1 AND writer = $2 {UNAWAITED}"),
             Self::Forget => format!("DELETE FROM oncelog.broker WHERE node = $1 AND seen <= {expiry} {UNAWAITED}"),
+            Self::LeaveTrace => format!("UPDATE oncelog.broker SET body = $2 WHERE node = $1 AND seen <= {expiry} {UNAWAITED}"),
             // This writes even if there is a reason already, so that it waits until the standby has that one.
             Self::Halt => "UPDATE oncelog.cluster SET halted = coalesce(halted, $1)".to_owned(),
             Self::Facts => FACTS.to_owned(),

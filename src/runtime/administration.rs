@@ -4,7 +4,9 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Replication, Topic};
+use crate::engine::catalog::{
+    CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Reassignment, Replication, Topic,
+};
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
@@ -97,6 +99,10 @@ impl Broker {
             return Err(Refusal::KafkaStorageError);
         }
         expect_reply!(Reply::Grown, self.request(Command::GrowTopics { specs, validate_only }.by(by)).await?)
+    }
+
+    pub async fn reassign(&self, by: &Author, reassignment: Reassignment) -> Result<(), Refusal> {
+        self.request(Command::Reassign(reassignment).by(Some(by))).await.map(drop)
     }
 
     /// AlterConfigs and IncrementalAlterConfigs, with a result for each resource in request order. This is allowed when

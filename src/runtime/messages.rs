@@ -10,7 +10,7 @@ pub use share::{ShareCommand, ShareDetails, ShareReply};
 
 pub use crate::engine::TopicKey;
 use crate::engine::access::{self, Access};
-use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic};
+use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
@@ -227,6 +227,8 @@ pub enum Command {
         specs: Vec<GrowTopic>,
         validate_only: bool,
     },
+    /// AlterPartitionReassignments for one topic.
+    Reassign(Reassignment),
     /// AlterConfigs, IncrementalAlterConfigs.
     ChangeConfigs {
         resources: Vec<ChangeConfigs>,

@@ -109,7 +109,14 @@ fn check_row(table: &str, body: &[u8]) {
 pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
     let (part, producer) = (PartitionId(1), Producer { id: 1, epoch: 2 });
     let settings = TopicSettings::decode(b"\x01\0\0\0\x01\0\0\0\x0cretention.ms\0\0\0\x015").unwrap();
-    let topic = Topic { id: TopicId([7; 16]), name: "t".into(), parts: vec![part], settings, raised_epoch: None };
+    let topic = Topic {
+        id: TopicId([7; 16]),
+        name: "t".into(),
+        parts: vec![part],
+        settings,
+        raised_epoch: None,
+        replicas: None,
+    };
     let position = ConsumerOffset { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };
     let claim = MemberClaim { generation: -1, member: "".into(), instance: None };
     let group = group::commit_to_unknown(&claim, false, NOW).unwrap().row().encode();

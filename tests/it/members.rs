@@ -1,6 +1,7 @@
 //! Several brokers with node ids of their own, on the back ends in memory: what followers answer and forward.
 
 mod capacity;
+mod replicas;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -142,9 +143,8 @@ fn every_broker_gives_the_leaders_metadata_with_all_members() {
     assert_eq!(client.call(3, &FindCoordinatorRequest::default().with_key(text("g"))).port, one);
 
     followers[0].started.abort();
-    let replicas = |metadata: &MetadataResponse| metadata.topics[0].partitions[0].replica_nodes.len();
-    let left =
-        eventually("a member less", || Some(client.metadata(Some(&["t"]), false)).filter(|it| replicas(it) == 2));
+    let in_sync = |metadata: &MetadataResponse| metadata.topics[0].partitions[0].isr_nodes.len();
+    let left = eventually("a member less", || Some(client.metadata(Some(&["t"]), false)).filter(|it| in_sync(it) == 2));
     assert_eq!((left.brokers.len(), running(&mut client)), (2, 2));
     for (name, version, listed) in [("librdkafka", "2", 3), ("karafka", "2-librdkafka-2", 3), ("kgo", "1", 2)] {
         let mut client = Client::connect(followers[1].kafka);

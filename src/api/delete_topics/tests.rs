@@ -23,6 +23,7 @@ fn repeated_topics() {
         parts,
         settings: TopicSettings::default(),
         raised_epoch: None,
+        replicas: None,
     }]);
     let check = |requested: &[DeleteTarget], valid: &[DeleteTarget], refused: &[DeleteTarget]| {
         let (found, error_result) = split_invalid(requested.to_vec(), &catalog);

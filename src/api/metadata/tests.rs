@@ -1,4 +1,5 @@
 use super::{Placement, RequestedTopic, TopicSelection, describe_topic, select_topics};
+use crate::engine::catalog::Brokers;
 use crate::engine::catalog::{Topic, TopicSettings};
 use crate::engine::{PartitionId, TopicId, TopicName};
 use bytes::BytesMut;
@@ -55,8 +56,10 @@ fn a_topic_is_complete_in_every_version() {
         parts: vec![PartitionId(4), PartitionId(5)],
         settings: TopicSettings::default(),
         raised_epoch: None,
+        replicas: None,
     };
-    let placement = Placement { leader: BrokerId(1), replicas: vec![BrokerId(1)], incarnation: 3 };
+    let brokers = Brokers { leader: 1, registered: [1, 2].into_iter().collect(), are_all_replicas: false };
+    let placement = Placement { brokers, serving: vec![BrokerId(1)], incarnation: 3 };
     let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &placement)]);
     for version in 0..=13 {
         let mut bytes = BytesMut::new();

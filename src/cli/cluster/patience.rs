@@ -198,8 +198,8 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
         self.waiter.repeat(|| self.inner.withdraw(node, writer))
     }
 
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
-        self.waiter.repeat(|| self.inner.forget(node))
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.forget(node, trace))
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

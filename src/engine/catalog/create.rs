@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{Case, Catalog, CatalogError, Defaults, Replication, Topic, TopicSettings, names};
+use crate::engine::catalog::{
+    Case, Catalog, CatalogError, Defaults, Replicas, Replication, Topic, TopicSettings, names,
+};
 use crate::engine::log::segments::JOURNAL_TOPIC;
 use crate::engine::{Refusal, SortedMap, SortedSet};
 
@@ -73,6 +75,8 @@ pub struct TopicPlan {
     /// At least 1.
     pub partitions: i32,
     pub settings: TopicSettings,
+    /// `None` on a single node.
+    pub replicas: Option<Arc<Replicas>>,
 }
 
 /// Whether Metadata may create missing topics. The broker's setting, the request's flag and the caller's ACLs must all
@@ -131,7 +135,8 @@ impl Catalog {
         } else {
             check_assignments(spec, defaults)?
         };
-        Ok(TopicPlan { partitions, settings })
+        let replicas = (defaults.replication == Replication::Cluster).then(|| Arc::new(Replicas::requested(spec)));
+        Ok(TopicPlan { partitions, settings, replicas })
     }
 
     /// Looks up a topic for Metadata (M-206, M-210, M-211). Internal topics are never auto-created.

@@ -88,6 +88,16 @@ fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, CatalogError> {
 }
 
 impl Topic {
+    /// Returns the topic with the replicas of the partitions that are added next, if it keeps any. Without `lists`, they
+    /// get those of the first partition.
+    #[must_use]
+    pub fn with_new_replicas(&self, added: i32, lists: &[Vec<i32>]) -> Self {
+        let Some(replicas) = self.replicas.as_deref() else { return self.clone() };
+        let lists = lists.iter().chain(replicas.assigned.get(&0).into_iter().cycle()).cloned();
+        let numbered = (self.partition_count()..self.partition_count().saturating_add(added)).zip(lists);
+        Self { replicas: Some(Arc::new(replicas.clone().with(numbered))), ..self.clone() }
+    }
+
     /// Returns the topic with these partitions appended (M-234).
     #[must_use]
     pub fn grown(&self, added: impl IntoIterator<Item = PartitionId>) -> Self {

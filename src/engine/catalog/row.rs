@@ -1,10 +1,15 @@
 //! Encodes topics and their configs for `meta.db`. The first byte is the format version. Numbers are big-endian.
 
-use crate::engine::catalog::{Topic, TopicSettings};
+use std::sync::Arc;
+
+use crate::engine::catalog::{Replicas, Topic, TopicSettings};
 use crate::engine::fields::{Reader, Writer};
 use crate::engine::{PartitionId, SortedMap, TopicId, TopicName};
 
 const VERSION: u8 = 1;
+/// The key among the configs under which a cluster stores what else it knows about a topic, as words such as `factor=2`.
+/// Earlier releases keep a key that they do not know, so a cluster can go back to one.
+const CLUSTER_KEY: &str = "oncelog.cluster";
 
 /// A stored catalog row that cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +31,9 @@ impl Topic {
         for part in &self.parts {
             out.i64(part.0);
         }
-        out.raw(&self.settings.encode()).finish()
+        let words = self.replicas.as_deref().map(cluster_words);
+        let configs = self.settings.iter().chain(words.as_deref().map(|words| (CLUSTER_KEY, words)));
+        out.raw(&encode_configs(&configs.collect::<Vec<_>>())).finish()
     }
 
     /// Fails on an unknown version, a wrong length or invalid UTF-8.
@@ -38,28 +45,66 @@ impl Topic {
         for _ in 0..reader.count().ok_or(damaged("partition count"))? {
             parts.push(PartitionId(reader.i64().ok_or(damaged("partition id"))?));
         }
-        Ok(Self { id, name, parts, settings: TopicSettings::decode(reader.rest())?, raised_epoch: None })
+        let mut configs = decode_configs(reader.rest())?;
+        let words = configs.remove(CLUSTER_KEY);
+        let mut topic =
+            Self { id, name, parts, settings: TopicSettings::stored(configs), raised_epoch: None, replicas: None };
+        if let Some(words) = words {
+            topic.read_cluster_words(&words).ok_or(damaged("replicas"))?;
+        }
+        Ok(topic)
     }
+
+    /// Passes over the words that a later release may add.
+    fn read_cluster_words(&mut self, words: &str) -> Option<()> {
+        let mut replicas = Replicas::default();
+        for (key, value) in words.split(' ').filter_map(|word| word.split_once('=')) {
+            if key == "factor" {
+                replicas.factor = Some(value.parse().ok()?);
+            } else if let Ok(index) = key.parse() {
+                replicas.assigned.insert(index, value.split(',').map(|node| node.parse().ok()).collect::<Option<_>>()?);
+            }
+        }
+        self.replicas = Some(Arc::new(replicas));
+        Some(())
+    }
+}
+
+fn cluster_words(replicas: &Replicas) -> String {
+    let mut words: Vec<String> = replicas.factor.iter().map(|factor| format!("factor={factor}")).collect();
+    for (index, nodes) in &replicas.assigned {
+        let nodes: Vec<String> = nodes.iter().map(i32::to_string).collect();
+        words.push(format!("{index}={}", nodes.join(",")));
+    }
+    words.join(" ")
+}
+
+fn encode_configs(configs: &[(&str, &str)]) -> Vec<u8> {
+    let mut out = Writer::versioned(VERSION);
+    out.count(configs.len());
+    for (key, value) in configs {
+        out.text(key).text(value);
+    }
+    out.finish()
+}
+
+fn decode_configs(row: &[u8]) -> Result<SortedMap<String, String>, DamagedRow> {
+    let mut reader = Reader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
+    let mut given = SortedMap::new();
+    for _ in 0..reader.count().ok_or(damaged("count of settings"))? {
+        let key = reader.text().ok_or(damaged("key of a setting"))?;
+        given.insert(key.to_owned(), reader.text().ok_or(damaged("value of a setting"))?.to_owned());
+    }
+    if reader.is_empty() { Ok(given) } else { Err(damaged("trailing bytes")) }
 }
 
 impl TopicSettings {
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::versioned(VERSION);
-        out.count(self.iter().count());
-        for (key, value) in self.iter() {
-            out.text(key).text(value);
-        }
-        out.finish()
+        encode_configs(&self.iter().collect::<Vec<_>>())
     }
 
     /// Fails like [`Topic::decode`]. A key or value that is no longer valid is kept but has no effect.
     pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
-        let mut reader = Reader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
-        let mut given = SortedMap::new();
-        for _ in 0..reader.count().ok_or(damaged("count of settings"))? {
-            let key = reader.text().ok_or(damaged("key of a setting"))?;
-            given.insert(key.to_owned(), reader.text().ok_or(damaged("value of a setting"))?.to_owned());
-        }
-        if reader.is_empty() { Ok(Self::stored(given)) } else { Err(damaged("trailing bytes")) }
+        decode_configs(row).map(Self::stored)
     }
 }

@@ -1,7 +1,8 @@
 //! One topic.
 
-use crate::engine::catalog::TopicSettings;
-use crate::engine::catalog::names;
+use std::sync::Arc;
+
+use crate::engine::catalog::{Replicas, TopicSettings, names};
 use crate::engine::{PartitionId, TopicId, TopicName};
 
 /// A topic. One that is deleted and created again gets a new topic id and new partition ids.
@@ -16,6 +17,8 @@ pub struct Topic {
     /// The leader epoch that it was created with, if a deletion had raised that above the incarnation. It is not stored,
     /// because no later incarnation is below it.
     pub raised_epoch: Option<i32>,
+    /// `None` if a single node or an earlier release has created it.
+    pub replicas: Option<Arc<Replicas>>,
 }
 
 impl Topic {

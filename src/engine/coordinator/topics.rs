@@ -16,7 +16,8 @@ impl CoordinatorState {
         let created = self.create_partitions(id, 0, planned.partitions);
         let parts = created.iter().map(|(part, _)| *part).collect();
         let raised_epoch = self.raised_epoch.get(&()).copied();
-        self.put_topic(Topic { id, name: TopicName::from(name), parts, settings: planned.settings, raised_epoch });
+        let TopicPlan { settings, replicas, .. } = planned;
+        self.put_topic(Topic { id, name: TopicName::from(name), parts, settings, raised_epoch, replicas });
         created
     }
 
@@ -34,6 +35,12 @@ impl CoordinatorState {
             self.put_topic(Topic { settings, ..topic.clone() });
         }
         differs
+    }
+
+    /// Gives partitions of a topic other replicas (M-241).
+    pub fn reassign(&mut self, topic: &Topic, lists: impl IntoIterator<Item = (i32, Vec<i32>)>) {
+        let replicas = topic.replicas.as_deref().cloned().unwrap_or_default().with(lists);
+        self.put_topic(Topic { replicas: Some(Arc::new(replicas)), ..topic.clone() });
     }
 
     fn create_partitions(&mut self, topic: TopicId, first: i32, count: i32) -> Vec<(PartitionId, PartitionRow)> {

@@ -10,20 +10,24 @@ use tokio::sync::Notify;
 use super::settling::Settling;
 use super::{Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
-use crate::engine::SortedMap;
+use crate::engine::{SortedMap, SortedSet};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
 use crate::runtime::messages::Command;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
-use crate::store::cluster::members::Condition;
+use crate::store::cluster::backend::{Roster, Unavailable};
+use crate::store::cluster::members::{Condition, stopped_since};
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
 const SHOW_MS: u64 = 2;
 const NO_READERS_MS: u64 = 200;
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
+const UNREGISTER_WAIT: Duration = Duration::from_secs(5);
+/// How long a broker that has stopped still counts as a replica.
+pub const REGISTERED_MS: i64 = 86_400_000;
 
 const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
                           synchronous_standby_names, or cluster.database_replication if that is intended";
@@ -62,6 +66,7 @@ pub struct Leadership {
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
     roster_wanted: Condvar,
+    to_unregister: Mutex<SortedSet<i32>>,
     handover: Notify,
 }
 
@@ -82,6 +87,7 @@ impl Leadership {
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
+            to_unregister: Mutex::default(),
             handover: Notify::new(),
         }
     }
@@ -137,9 +143,8 @@ impl Leadership {
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.settling.check(&self.writer, &view.members);
-            let gone = roster.absent.iter().find(|row| view.lingering.iter().all(|member| member.node != row.node));
-            if let Some(Err(why)) = gone.map(|row| self.writer.forget(row.node)) {
-                tracing::debug!(%why, "the row of a broker that has left is removed later");
+            if let Err(why) = self.tidy_roster(roster, &view) {
+                tracing::debug!(%why, "the row of a broker that has stopped is changed later");
             }
         }
         // The ports go by this lease until recovery has ended.
@@ -151,6 +156,30 @@ impl Leadership {
             tracing::warn!("{NO_STANDBY}");
         }
         self.writer.check()
+    }
+
+    /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
+    fn tidy_roster(&self, roster: &Roster, view: &View) -> Result<(), Unavailable> {
+        let (requested, wall_ms) =
+            (std::mem::take(&mut *self.to_unregister.lock()), self.writer.mirror().now().wall_ms);
+        for row in &roster.absent {
+            let stopped_ms = stopped_since(row).map(|since_ms| wall_ms.saturating_sub(since_ms));
+            if requested.contains(&row.node) || stopped_ms.is_some_and(|ms| ms >= REGISTERED_MS) {
+                self.writer.unregister(row.node)?;
+                self.refresh_members();
+            } else if stopped_ms.is_none() && view.lingering.iter().all(|member| member.node != row.node) {
+                self.writer.note_stopped(row.node)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the registration of a broker that has stopped. Returns false if that has not happened in time.
+    pub async fn unregister(&self, node: i32) -> bool {
+        self.to_unregister.lock().insert(node);
+        self.refresh_members();
+        let is_gone = |view: &View| !view.registered.contains(&node);
+        tokio::time::timeout(UNREGISTER_WAIT, self.membership.view_when(is_gone)).await.is_ok()
     }
 
     /// Blocks until the next announcement is wanted, and returns how long to pause before it.

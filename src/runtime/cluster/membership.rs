@@ -44,6 +44,8 @@ pub struct View {
     pub members: Arc<[Description]>,
     /// The brokers that have not served for less than [`LINGER_MS`], as far as this one has seen.
     pub lingering: Arc<[Description]>,
+    /// The node ids of the members, and of the brokers that have stopped and still count as replicas.
+    pub registered: Arc<[i32]>,
     /// Whether the ports for clients should be open. They stay so.
     pub is_open: bool,
 }
@@ -169,7 +171,11 @@ impl Membership {
         idle.extend(roster.absent.iter().filter_map(Description::of));
         *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
         idle.retain(|member| away.get(&member.node).is_some_and(|since_ms| now_ms - since_ms < LINGER_MS));
-        self.view.send_modify(|view| (view.members, view.lingering) = (members.into(), idle.into()));
+        self.view.send_modify(|view| {
+            view.members = members.into();
+            view.lingering = idle.into();
+            view.registered = roster.members.iter().chain(&roster.absent).map(|row| row.node).collect();
+        });
     }
 
     pub(super) fn open(&self) {

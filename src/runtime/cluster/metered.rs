@@ -73,8 +73,8 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.withdraw(node, writer)
     }
 
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
-        self.inner.forget(node)
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable> {
+        self.inner.forget(node, trace)
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {

@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use followed::FollowedLogs;
-pub use leadership::{Leadership, Upkeep};
+pub use leadership::{Leadership, REGISTERED_MS, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
 pub use metered::{metered_journal, metered_objects};

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
 use crate::engine::access::{Access, Acl, CredentialChange, SaltSecret};
-use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicPlan};
+use crate::engine::catalog::{
+    CatalogError, ChangeConfigs, CreateTopic, GrowTopic, Reassignment, ResourceKind, Topic, TopicPlan,
+};
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::memory::StateKind;
 use crate::engine::coordinator::rows::PartitionRow;
@@ -97,6 +99,8 @@ impl Coordinator {
     /// CreatePartitions. Validates the whole request, then grows each topic that passed.
     pub(super) fn grow_topics(&mut self, to: ReplyTo, specs: &[GrowTopic], validate_only: bool, effects: &mut Effects) {
         let planned = self.state.catalog().plan_grow(specs, &self.settings.topics);
+        let assigned: SortedMap<&str, &[Vec<i32>]> =
+            specs.iter().filter_map(|spec| Some((spec.name.as_str(), spec.assignments.as_deref()?))).collect();
         let mut created = Vec::new();
         let results = planned.into_iter().map(|(name, planned)| {
             let grown = planned.and_then(|added| {
@@ -106,7 +110,8 @@ impl Coordinator {
                     let before = topic.partition_count();
                     let after = before.saturating_add(added);
                     effects.audit(|| Some(format!("partitions added: topic {name:?}, from {before} to {after}")));
-                    created.extend(self.state.grow_topic(&topic, added));
+                    let lists = assigned.get(name.as_str()).copied().unwrap_or_default();
+                    created.extend(self.state.grow_topic(&topic.with_new_replicas(added, lists), added));
                 }
                 Ok(())
             });
@@ -117,6 +122,23 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { created, ..CatalogChange::default() }));
         }
         effects.after_commit.push(AfterCommit::Reply(to, Reply::Grown(results)));
+    }
+
+    pub(super) fn reassign(
+        &mut self,
+        to: ReplyTo,
+        Reassignment { topic, lists }: &Reassignment,
+        effects: &mut Effects,
+    ) {
+        let Some(topic) = self.state.catalog().topic_by_id(*topic).map(Arc::clone) else {
+            return effects.reply_result(to, Err(Refusal::UnknownTopicOrPartition));
+        };
+        effects
+            .audit(|| Some(format!("replicas changed: topic {:?}, {} partitions", topic.name.as_str(), lists.len())));
+        self.state.reassign(&topic, lists.iter().cloned());
+        let changed = vec![topic.id];
+        effects.after_commit.push(AfterCommit::Catalog(CatalogChange { changed, ..CatalogChange::default() }));
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Done));
     }
 
     /// AlterConfigs and IncrementalAlterConfigs. Validates the whole request, then changes each topic that passed.

@@ -311,6 +311,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::CreateTopics(_)
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }
+        | Command::Reassign(_)
         | Command::ChangeAccess(_)
         | Command::Audited(..)
         | Command::ChangeConfigs { .. } => None,

@@ -129,8 +129,8 @@ pub trait SharedJournal: Send {
     /// Lets the row of a member that has stopped expire now, unless another writer has it.
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable>;
 
-    /// Removes a row if it has expired.
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable>;
+    /// If a row has expired, removes it, or replaces its body by `trace`. It stays expired then.
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable>;
 
     /// Halts the cluster. An earlier reason is kept.
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable>;

@@ -6,6 +6,8 @@ use super::format::decode_list;
 use crate::engine::fields::{Reader, Writer};
 
 const VERSION: u8 = 1;
+/// Stands for the version in the row of a broker that is only registered. Earlier releases remove such a row.
+const STOPPED: u8 = 0;
 /// The reason for the halt in a database that the cluster has moved out of.
 pub(super) const LEFT: &str = "it has left this database";
 /// The reason for the halt of a cluster whose adoption is not final.
@@ -187,6 +189,15 @@ pub(super) fn announce(
         body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
+}
+
+pub(super) fn stopped_row(wall_ms: i64) -> Vec<u8> {
+    Writer::versioned(STOPPED).i64(wall_ms).finish()
+}
+
+/// Returns the time in a row of a broker that is only registered, by the clock of the leader that has written it.
+pub fn stopped_since(row: &Member) -> Option<i64> {
+    Reader::versioned(&row.body, STOPPED)?.i64()
 }
 
 /// Whether the reason that a broker cannot join is one that a restore removes.

@@ -297,10 +297,15 @@ impl SharedJournal for MemJournal {
         Ok(())
     }
 
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         let now_ms = database.now_ms;
-        database.members.retain(|id, (_, seen_ms)| *id != node || now_ms - *seen_ms < MEMBER_MS);
+        let expired = database.members.get_mut(&node).filter(|(_, seen_ms)| now_ms - *seen_ms >= MEMBER_MS);
+        match (expired, trace) {
+            (Some((member, _)), Some(trace)) => member.body = Bytes::copy_from_slice(trace),
+            (Some(_), None) => drop(database.members.remove(&node)),
+            (None, _) => {}
+        }
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use super::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
 use super::bulk::Meter;
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Group, ObjectName};
-use super::members::{Condition, Description, announce, halted_advice};
+use super::members::{Condition, Description, announce, halted_advice, stopped_row};
 use super::mirror::{Mirror, State};
 use super::tails::{Deletion, Saved};
 use crate::engine::SortedSet;
@@ -396,9 +396,14 @@ impl Writer {
         Ok(members.into_iter().find(|member| member.leads && member.position > self.position()))
     }
 
-    /// Removes the row of a broker that has been gone for long.
-    pub fn forget(&self, node: i32) -> Result<(), Unavailable> {
-        self.control.lock().forget(node)
+    /// Keeps of a stopped broker's row only that it is registered, and since when it is gone.
+    pub fn note_stopped(&self, node: i32) -> Result<(), Unavailable> {
+        self.control.lock().forget(node, Some(&stopped_row(self.mirror.now().wall_ms)))
+    }
+
+    /// Removes the row of a broker, unless that runs.
+    pub fn unregister(&self, node: i32) -> Result<(), Unavailable> {
+        self.control.lock().forget(node, None)
     }
 
     /// Sends the claim from which on the cluster writes `format`. Releases that lack it stop there.

@@ -33,8 +33,11 @@ fn groups_that_never_acknowledge_leave_ranges_for_the_next() {
     for (stuck_groups, partitions, least) in [(1, 12, 2_000), (3, 6, 500), (20, 2, 1)] {
         let mut state = CoordinatorState::default();
         state.limits.groups = GROUPS_PER_FACTOR;
-        let created =
-            state.create_topic(TopicId([7; 16]), "t", TopicPlan { partitions, settings: TopicSettings::default() });
+        let created = state.create_topic(
+            TopicId([7; 16]),
+            "t",
+            TopicPlan { partitions, settings: TopicSettings::default(), replicas: None },
+        );
         state.commit();
         let parts: Vec<_> = created.iter().map(|(part, _)| *part).collect();
         for group in 0..stuck_groups {

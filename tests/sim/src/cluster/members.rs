@@ -2,7 +2,7 @@
 //!
 //! - No follower that may log clients in lacks an ACL whose creation was answered, and such an answer comes in time.
 //! - A follower that has warmed its cache takes over and opens every log without a download.
-//! - A broker that is gone stays listed for a while, also by a leader that has never seen it, and is then forgotten.
+//! - A broker that is gone stays listed for a while, also by a leader that has never seen it, and registered for a day.
 //! - The format rises only on request, and only when all members know the new one.
 
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use super::process::{LEASE_MS, Process};
 use super::{Cluster, Rates, Shared};
 use crate::config::Config;
 use crate::engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::engine::{Now, Outcome};
+use crate::engine::{Now, Outcome, SortedSet};
 use crate::metrics::Metrics;
 use crate::runtime::access::AccessChange;
-use crate::runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership};
+use crate::runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Command, Reply};
@@ -72,10 +72,14 @@ impl World {
         process
     }
 
-    fn tick(&mut self) -> Now {
+    fn skip(&mut self, ms: i64) {
         let Now { mono_ms, wall_ms } = self.harness.now;
-        self.harness.now = Now { mono_ms: mono_ms + TICK_MS, wall_ms: wall_ms + TICK_MS };
+        self.harness.now = Now { mono_ms: mono_ms + ms, wall_ms: wall_ms + ms };
         self.cluster.borrow().set_time(self.harness.now);
+    }
+
+    fn tick(&mut self) -> Now {
+        self.skip(TICK_MS);
         self.leadership.writer.confirm().unwrap();
         self.harness.now
     }
@@ -212,9 +216,7 @@ fn lingering(seed: u64) {
     world.leadership.announce(&world.metrics).unwrap();
     // All brokers are down for a time, and another than the last leader starts first.
     let down_ms = world.cluster.borrow_mut().dice.ms(3 * LINGER_MS);
-    (world.harness.now.mono_ms, world.harness.now.wall_ms) =
-        (world.harness.now.mono_ms + down_ms, world.harness.now.wall_ms + down_ms);
-    world.cluster.borrow().set_time(world.harness.now);
+    world.skip(down_ms);
     let process = world.process(2, FORMAT);
     world.take_over(Follower::start(&process.setup()).unwrap(), process);
     let began_ms = world.tick().mono_ms;
@@ -224,7 +226,20 @@ fn lingering(seed: u64) {
         assert_eq!(listed == [1], world.harness.now.mono_ms - began_ms < LINGER_MS, "{listed:?}");
         (0..10).for_each(|_| _ = world.tick());
     }
-    assert_eq!(world.cluster.borrow_mut().journal.announce(None, false).unwrap().absent, []);
+    // The next leader neither lists it again, nor begins the day anew.
+    world.skip(REGISTERED_MS / 2);
+    let process = world.process(2, FORMAT);
+    world.take_over(Follower::start(&process.setup()).unwrap(), process);
+    for registered in [&[1, 2][..], &[2]] {
+        world.tick();
+        (0..2).for_each(|_| world.leadership.announce(&world.metrics).unwrap());
+        let view = world.leadership.membership.view();
+        assert_eq!(
+            (view.registered.iter().copied().collect::<SortedSet<i32>>(), view.lingering.len()),
+            (registered.iter().copied().collect(), 0)
+        );
+        world.skip(REGISTERED_MS / 2);
+    }
 }
 
 fn formats(seed: u64) {

@@ -178,8 +178,8 @@ impl SharedJournal for Process {
         self.journal.withdraw(node, writer)
     }
 
-    fn forget(&mut self, node: i32) -> Result<(), Unavailable> {
-        self.journal.forget(node)
+    fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable> {
+        self.journal.forget(node, trace)
     }
 
     fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
