@@ -31,7 +31,7 @@ impl Topic {
         for part in &self.parts {
             out.i64(part.0);
         }
-        let words = self.replicas.as_deref().map(cluster_words);
+        let words = self.replicas.as_deref().map(|replicas| cluster_words(replicas, self.raised_epoch));
         let configs = self.settings.iter().chain(words.as_deref().map(|words| (CLUSTER_KEY, words)));
         out.raw(&encode_configs(&configs.collect::<Vec<_>>())).finish()
     }
@@ -61,6 +61,8 @@ impl Topic {
         for (key, value) in words.split(' ').filter_map(|word| word.split_once('=')) {
             if key == "factor" {
                 replicas.factor = Some(value.parse().ok()?);
+            } else if key == "epoch" {
+                self.raised_epoch = Some(value.parse().ok()?);
             } else if let Ok(index) = key.parse() {
                 replicas.assigned.insert(index, value.split(',').map(|node| node.parse().ok()).collect::<Option<_>>()?);
             }
@@ -70,8 +72,9 @@ impl Topic {
     }
 }
 
-fn cluster_words(replicas: &Replicas) -> String {
+fn cluster_words(replicas: &Replicas, raised_epoch: Option<i32>) -> String {
     let mut words: Vec<String> = replicas.factor.iter().map(|factor| format!("factor={factor}")).collect();
+    words.extend(raised_epoch.map(|epoch| format!("epoch={epoch}")));
     for (index, nodes) in &replicas.assigned {
         let nodes: Vec<String> = nodes.iter().map(i32::to_string).collect();
         words.push(format!("{index}={}", nodes.join(",")));

@@ -14,8 +14,8 @@ pub struct Topic {
     /// The partition ids, indexed by partition number.
     pub parts: Vec<PartitionId>,
     pub settings: TopicSettings,
-    /// The leader epoch that it was created with, if a deletion had raised that above the incarnation. It is not stored,
-    /// because no later incarnation is below it.
+    /// The leader epoch that it was created with, if a deletion had raised that above the incarnation. No later
+    /// incarnation is below it, so it is stored only for a cluster's followers, with the replicas.
     pub raised_epoch: Option<i32>,
     /// `None` if a single node or an earlier release has created it.
     pub replicas: Option<Arc<Replicas>>,
@@ -24,7 +24,7 @@ pub struct Topic {
 impl Topic {
     /// The leader epoch of its partitions (M-239).
     pub fn leader_epoch(&self, incarnation: i32) -> i32 {
-        self.raised_epoch.unwrap_or(incarnation)
+        self.raised_epoch.map_or(incarnation, |raised| raised.max(incarnation))
     }
 
     pub fn part(&self, index: i32) -> Option<PartitionId> {

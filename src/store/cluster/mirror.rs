@@ -224,7 +224,7 @@ impl Mirror {
 
     /// That of the last leader.
     pub fn incarnation(&self) -> Result<i32, StoreError> {
-        Ok(self.with_replica(Replica::incarnation)?.unwrap_or(0))
+        self.with_replica(Replica::leaders_incarnation)
     }
 
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.

@@ -162,7 +162,7 @@ impl Replica {
 
     pub fn client_rules(&self) -> Result<ClientRules, StoreError> {
         let mut rows = Tables { db: &self.db }.load_rules().map_err(broken)?;
-        Ok(ClientRules { access: Arc::new(rows.take_access()), incarnation: self.incarnation()?.unwrap_or(0) })
+        Ok(ClientRules { access: Arc::new(rows.take_access()), incarnation: self.leaders_incarnation()? })
     }
 
     /// Reads only the topics and their partitions, and the incarnations that a take-over would have.
@@ -170,12 +170,18 @@ impl Replica {
         Ok((Tables { db: &self.db }.load_catalog().map_err(broken)?, self.next_starts(wall_ms)?))
     }
 
-    pub fn incarnation(&self) -> Result<Option<i32>, StoreError> {
+    /// That with which the last leader has started, or 0.
+    pub fn leaders_incarnation(&self) -> Result<i32, StoreError> {
+        Ok(ranges(&self.db).map_err(broken)?.last().map_or(0, |range| range.last))
+    }
+
+    /// The highest leader epoch in use. The deletion of a topic raises it above the leader's incarnation.
+    pub fn highest_epoch(&self) -> Result<Option<i32>, StoreError> {
         self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional().map_err(broken)
     }
 
     fn next_starts(&self, wall_ms: i64) -> Result<Incarnations, StoreError> {
-        Ok(Incarnations::take_over(ranges(&self.db).map_err(broken)?, self.incarnation()?, wall_ms))
+        Ok(Incarnations::take_over(ranges(&self.db).map_err(broken)?, self.highest_epoch()?, wall_ms))
     }
 
     /// Reads all rows and chooses the next incarnation, without storing it.

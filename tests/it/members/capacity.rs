@@ -206,3 +206,29 @@ fn an_upload_that_hangs_delays_no_other_partition_and_falls_back() {
     assert_eq!(client.produce("t", 0, None, &large("c")).code, 0);
     assert_eq!(same_answer(&leader, &follower, 0, ReadCommitted).batches().len(), 3);
 }
+
+#[test]
+fn a_follower_knows_the_leader_epoch_of_topics_from_before_and_after_a_deletion() {
+    let leader = leader(|_| {});
+    let early = follower(&leader, 2);
+    let mut client = leader.connect();
+    let mut create = |topic: &str| {
+        assert_eq!((client.create_topic(topic, 1), client.produce(topic, 0, None, &Batch::plain(1)).code), (0, 0));
+        client.metadata(Some(&[topic]), false).topics[0].partitions[0].leader_epoch
+    };
+    let (kept, first) = (create("kept"), create("again"));
+    let second = eventually("a deletion in a later second", || {
+        crate::commands::told(&leader, "topic delete again");
+        Some(create("again")).filter(|epoch| *epoch > first)
+    });
+    let late = follower(&leader, 3);
+    for follower in [early, late] {
+        let code = |topic: &str, epoch: i32| {
+            let mut request = in_rack("r2", topic, 0, ReadCommitted);
+            request.topics[0].partitions[0].current_leader_epoch = epoch;
+            Fetched::of(&Client::connect(follower.kafka).call(12, &request)).code
+        };
+        eventually("both topics", || (code("kept", kept) == 0 && code("again", second) == 0).then_some(()));
+        assert_eq!([code("again", first), code("kept", second)], [NOT_LEADER; 2]);
+    }
+}
