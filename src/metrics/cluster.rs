@@ -100,7 +100,7 @@ impl Cluster {
             failed_appends: counter("failed_appends", "Appends that the database has refused or not confirmed")?,
             resent_groups: counter("resent_groups", "Confirmed groups that the database had lost, and that were appended again")?,
             journal_bytes: gauge("journal_bytes", "Space that the journal takes in the database, as its leader measures it")?,
-            follower_lag: registrar.gauge("cluster_follower_lag_seconds", "Age of the last group when this follower read it")?,
+            follower_lag: registrar.gauge("cluster_follower_lag_seconds", "How long this follower has last taken to reach the end of the journal")?,
             checkpoint: registrar.gauge("cluster_checkpoint_timestamp_seconds", checkpoint)?,
             checkpoint_missing: gauge("checkpoint_missing", "1 while this broker leads and the bucket lacks its last checkpoint")?,
             sign: registrar.gauge("cluster_sign_timestamp_seconds", sign)?,

@@ -15,6 +15,7 @@ use kafka_protocol::messages::{
 };
 use oncelog::auth::tls::MemberKey;
 use oncelog::auth::{plain, scram};
+use oncelog::clock::Clock;
 use oncelog::config::{
     AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, Secret,
 };
@@ -85,6 +86,17 @@ fn start_follower(
     back_ends: BackEnds,
     change: impl FnOnce(&mut Config),
 ) -> Follower {
+    let follower = spawn_follower(leader, node_id, (back_ends, Clock::system()), change);
+    eventually("an open port", || Client::try_connect(follower.kafka).ok());
+    follower
+}
+
+fn spawn_follower(
+    leader: &TestBroker,
+    node_id: i32,
+    (back_ends, clock): (BackEnds, Clock),
+    change: impl FnOnce(&mut Config),
+) -> Follower {
     let (dir, runtime) = (TempDir::new().unwrap(), Runtime::new().unwrap());
     let mut own = Config { data_dir: config(&dir).data_dir, ..leader.config().clone() };
     let [kafka, admin, console] = [(); 3].map(|()| SocketAddr::from(([127, 0, 0, 1], free_port())));
@@ -93,9 +105,8 @@ fn start_follower(
     (own.admin.bind.port, own.cluster.node_id, own.cluster.rack) = (admin.port(), node_id, Some(format!("r{node_id}")));
     change(&mut own);
     let dependencies =
-        Dependencies { back_ends: Some(back_ends), on_broken: Box::new(|_| {}), ..Dependencies::real(&own) };
+        Dependencies { clock, back_ends: Some(back_ends), on_broken: Box::new(|_| {}), ..Dependencies::real(&own) };
     let started = runtime.spawn(start(own, dependencies));
-    eventually("an open port", || Client::try_connect(kafka).ok());
     Follower { kafka, admin, console, started, runtime, _dir: dir }
 }
 

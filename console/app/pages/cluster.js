@@ -28,7 +28,7 @@ const MEMBERS = [
   { head: 'Release', cell: (each) => each.release }, { head: 'Rack', cell: (each) => each.rack ?? html`<span class="dim">none</span>` },
   { head: 'Addresses', wide: true, cell: (each) => html`<div>${each.addresses.map((address) => html`<div class="figure">${address}</div>`)}</div>` },
   { head: 'Consumers read', hint: 'The partitions that consumers have lately read from this follower, and what it has sent them since it started.', cell: (each) => (each.role === 'leader' ? 'the rest' : each.read_partitions || each.read_bytes ? `${counted(each.read_partitions ?? 0, 'partition')}, ${size(each.read_bytes)}` : html`<span class="dim">nothing</span>`) },
-  { head: 'Lag', number: true, hint: 'How old the newest change was when this follower read it.', cell: (each) => (each.role === 'leader' ? null : lasting(each.lag_ms)) },
+  { head: 'Lag', number: true, hint: 'How long this follower has last taken to reach the end of the journal.', cell: (each) => (each.role === 'leader' ? null : lasting(each.lag_ms)) },
 ];
 
 /** Only the leader knows the members, so an answer that could not be renewed may name a leader that is gone. @param {{ cluster: T.BackEnds, stale: boolean }} props */

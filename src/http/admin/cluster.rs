@@ -38,7 +38,7 @@ pub struct MemberView {
     pub rack: Option<String>,
     /// The advertised address of each listener.
     pub addresses: Vec<String>,
-    /// The age of the last group when it read that; 0 for the leader.
+    /// How long it has last taken to reach the journal's end; 0 for the leader.
     pub lag_ms: i64,
     /// The partitions that consumers have lately read from a follower, and the bytes that it has sent them since it started.
     pub read_partitions: Option<u32>,

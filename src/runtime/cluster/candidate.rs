@@ -18,6 +18,8 @@ const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
 const OUTAGE_LEASES: i64 = 2;
+const READING: &str = "reading the journal";
+const FOLLOWING: &str = "following another broker";
 
 pub struct Candidate {
     follower: Box<Follower>,
@@ -30,7 +32,8 @@ pub struct Candidate {
     claim_mono_ms: i64,
     announce_mono_ms: i64,
     renewal: Option<Renewal>,
-    lag_ms: i64,
+    /// How long it last took to read what the journal had at an announcement.
+    catch_up_ms: i64,
     metrics: Arc<Metrics>,
     status: String,
     /// What the last roster has shown: the advice for a halt, or that another process has this node id.
@@ -40,6 +43,8 @@ pub struct Candidate {
 /// Once the `last` group is read, the member is up to date until this time. With a row, that is its lease.
 struct Renewal {
     last: i64,
+    /// When that group was found to be unread, if it was.
+    behind_since_mono_ms: Option<i64>,
     end_mono_ms: i64,
     has_row: bool,
 }
@@ -67,9 +72,9 @@ impl Candidate {
             claim_mono_ms: now.mono_ms + lease_ms,
             announce_mono_ms: now.mono_ms,
             renewal: None,
-            lag_ms: 0,
+            catch_up_ms: 0,
             metrics,
-            status: "reading the journal".to_owned(),
+            status: READING.to_owned(),
             obstacle: None,
         })
     }
@@ -130,7 +135,9 @@ impl Candidate {
             return Ok(None);
         }
         let polled = self.follower.poll()?;
-        polled.wall_ms.into_iter().for_each(|wall_ms| self.note_group(wall_ms));
+        if polled.groups > 0 {
+            self.note_group();
+        }
         self.openings.extend(self.logs.step(&mut self.follower, now)?);
         // The leader waits for the announcement that follows new rules.
         let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
@@ -152,15 +159,19 @@ impl Candidate {
         })
     }
 
-    fn note_group(&mut self, wall_ms: i64) {
-        let now = self.follower.mirror().now();
-        self.lag_ms = now.wall_ms.saturating_sub(wall_ms).max(0);
-        self.claim_mono_ms = now.mono_ms + self.lease_ms;
-        self.metrics.set_follower_lag(self.lag_ms);
-        self.status = match self.lag_ms > self.lease_ms {
-            true => format!("reading the journal: less than {} s behind", self.lag_ms / 10_000 * 10 + 10),
-            false => "following another broker".to_owned(),
-        };
+    fn note_group(&mut self) {
+        self.claim_mono_ms = self.follower.mirror().now().mono_ms + self.lease_ms;
+        let is_behind = self.lag_ms() > self.lease_ms;
+        (if is_behind { READING } else { FOLLOWING }).clone_into(&mut self.status);
+    }
+
+    /// How far it is behind the journal's end, by its own clock alone.
+    fn lag_ms(&self) -> i64 {
+        self.renewal.as_ref().map_or(0, |renewal| self.behind_ms(renewal)).max(self.catch_up_ms)
+    }
+
+    fn behind_ms(&self, renewal: &Renewal) -> i64 {
+        renewal.behind_since_mono_ms.map_or(0, |since_ms| self.follower.mirror().now().mono_ms - since_ms)
     }
 
     /// A cold follower gives a warm one a lease to take over first.
@@ -177,6 +188,7 @@ impl Candidate {
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
+            self.catch_up_ms = self.behind_ms(&renewal);
             self.membership.set_current_until(renewal.end_mono_ms);
             renewal.has_row.then(|| self.membership.renew(renewal.end_mono_ms));
         }
@@ -193,11 +205,12 @@ impl Candidate {
 
     fn condition(&self) -> Condition {
         let (standing, is_isolated) = (self.membership.standing(), self.membership.isolation().is_some());
-        Condition { standing, is_isolated, lag_ms: self.lag_ms, served: Some(self.membership.logs.served()) }
+        Condition { standing, is_isolated, lag_ms: self.lag_ms(), served: Some(self.membership.logs.served()) }
     }
 
     fn announce(&mut self, now: Now) -> Result<(), StoreError> {
         self.announce_mono_ms = now.mono_ms + announce_ms(self.lease_ms);
+        self.metrics.set_follower_lag(self.lag_ms());
         let roster = self.follower.announce(self.condition())?;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
         let (node, writer) = self.follower.mirror().member();
@@ -206,13 +219,16 @@ impl Candidate {
             return Err(StoreError::Broken(format!("two processes have node id {node}, and {DEPOSED}")));
         }
         let namesake = || {
-            let why = format!("following another broker with closed ports, because node id {node} is in use");
-            (!has_row && self.status.starts_with("following")).then_some(Obstacle::Namesake(why))
+            let why = format!("{FOLLOWING} with closed ports, because node id {node} is in use");
+            (!has_row && self.status == FOLLOWING).then_some(Obstacle::Namesake(why))
         };
         self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
         if self.renewal.is_none() && roster.halted.is_none() {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
-            self.renewal = Some(Renewal { last: self.follower.journal_end()?, end_mono_ms, has_row });
+            let last = self.follower.journal_end()?;
+            let behind_since_mono_ms =
+                (last > self.follower.last_read().number).then(|| self.follower.mirror().now().mono_ms);
+            self.renewal = Some(Renewal { last, behind_since_mono_ms, end_mono_ms, has_row });
         }
         Ok(())
     }

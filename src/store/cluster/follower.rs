@@ -49,8 +49,6 @@ enum Step {
 pub struct Polled {
     pub groups: usize,
     pub entries: usize,
-    /// When the last of them was formed.
-    pub wall_ms: Option<i64>,
 }
 
 pub enum Claimed {
@@ -197,8 +195,7 @@ impl Follower {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
             check_format(LEADER, group.claimed_format().unwrap_or(group.format), self.mirror.setup.format)?;
-            let (groups, entries) = (polled.groups + 1, polled.entries + group.entries.len());
-            polled = Polled { groups, entries, wall_ms: Some(group.wall_ms) };
+            polled = Polled { groups: polled.groups + 1, entries: polled.entries + group.entries.len() };
             let lead = group.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
             self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
             let confirmed = if is_in(Bug::UnconfirmedGroupApplied) { row.at.number } else { group.confirmed };

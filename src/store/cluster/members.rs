@@ -54,7 +54,7 @@ pub struct Condition {
     pub standing: Standing,
     /// Whether a follower has not reached the leader yet, or not for long. Clients are not sent to it then.
     pub is_isolated: bool,
-    /// The age of the last group when a follower read it.
+    /// How long a follower has last taken to reach the journal's end.
     pub lag_ms: i64,
     /// `None` for a leader, and for a release whose followers serve no records.
     pub served: Option<Served>,

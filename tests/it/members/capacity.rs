@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
+use oncelog::clock::Clock;
 use oncelog::config::{DeclaredAcl, Reads};
 use oncelog::server::BackEnds;
-use oncelog_test_support::child::eventually;
+use oncelog_test_support::child::{eventually, page};
 use parking_lot::Mutex;
 
-use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric};
+use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric, spawn_follower};
 use crate::broker::TestBroker;
 use crate::cluster::await_checkpoint;
 use crate::raw::batch::Batch;
@@ -230,5 +231,18 @@ fn a_follower_knows_the_leader_epoch_of_topics_from_before_and_after_a_deletion(
         };
         eventually("both topics", || (code("kept", kept) == 0 && code("again", second) == 0).then_some(()));
         assert_eq!([code("again", first), code("kept", second)], [NOT_LEADER; 2]);
+    }
+}
+
+#[test]
+fn a_follower_gets_consumers_whatever_its_clock_says() {
+    let leader = leader(|_| {});
+    assert_eq!(leader.connect().create_topic("t", 1), 0);
+    for (node_id, ahead_ms) in [(2, 60_000), (3, 86_400_000), (4, -3_600_000)] {
+        let clock = Clock::manual(Clock::system().wall_ms() + ahead_ms);
+        let follower = spawn_follower(&leader, node_id, (leader.back_ends.connect(), clock), |_| {});
+        eventually("a ready follower", || page(&follower.admin.to_string(), "/readyz"));
+        let request = in_rack(&format!("r{node_id}"), "t", 0, ReadCommitted);
+        eventually("advice", || (preferred(&leader.connect().call(12, &request)) == node_id).then_some(()));
     }
 }

@@ -570,7 +570,7 @@ MEMBERS = [
     ),
     stat(
         "Follower lag",
-        "Age of the newest commit when the slowest follower read it; 0 without a follower.",
+        "How long the slowest follower has last taken to reach the journal's end; 0 without a follower.",
         "max(oncelog_cluster_follower_lag_seconds{@})",
         unit="s",
         spark=False,
@@ -604,8 +604,7 @@ MEMBERS = [
     ),
     series(
         "Lag of each follower",
-        "Age of the newest commit when the follower read it, by its own clock. It stands still while the follower "
-        "reads nothing.",
+        "How long the follower has last taken to reach the journal's end. It stands still while the database is away.",
         [
             (
                 "max by (instance) (oncelog_cluster_follower_lag_seconds{@} and oncelog_cluster_leader{@} == 0)",
