@@ -150,6 +150,7 @@ def spread():
         stream.reader.kill()
         time.sleep(1)
         follows = all(served(member) > then for member, then in zip(cluster.followers(), before, strict=True))
+        same(f"whether {client} is sent to followers", client != "franz-go", follows)
         verdicts.append(f"{client} {'follows' if follows else 'stays with the leader'}")
     cluster.kill()
     return f"without a rack, {', '.join(verdicts)}"

@@ -8,6 +8,7 @@ use super::convert::text;
 use super::ctx::{Call, Ctx};
 use crate::config::Reads;
 use crate::engine::catalog::{Brokers, Topic};
+use crate::engine::fetch::replicas::is_librdkafka;
 use crate::runtime::cluster::Description;
 
 /// A broker, with its address on the listener that received the request (M-209).
@@ -55,8 +56,7 @@ pub(super) fn all(ctx: &Ctx, call: &Call) -> Vec<Node> {
 /// librdkafka forgets a broker that one Metadata response lacks, and then waits for ever if that was its group's
 /// coordinator. Other clients must not see such a broker: franz-go keeps dialing its coordinator until the list lacks it.
 fn needs_lingering(call: &Call) -> bool {
-    let is_librdkafka = |text: &str| text.contains("rdkafka") || text.starts_with("confluent-kafka");
-    call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name) || is_librdkafka(version))
+    call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name, version))
 }
 
 /// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as in sync.

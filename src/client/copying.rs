@@ -96,7 +96,7 @@ impl Cluster {
             .with_max_bytes(FETCH_BYTES)
             .with_topics(vec![FetchTopic::default().with_topic(text(&part.topic).into()).with_partitions(partitions)]);
         let leader = self.find(&Recipient::Leader(part.clone())).await?;
-        let response = self.call_node(leader, 4..=12, &request).await?;
+        let response = self.call_node(leader, 4..=super::reader::LAST_VERSION, &request).await?;
         ClientError::check_code("Fetch", response.error_code, None)?;
         self.mute(leader, response.throttle_time_ms);
         let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next();

@@ -135,6 +135,9 @@ const NO_SESSION: SessionEpoch = (0, -1);
 const FETCH_SESSION_ID_NOT_FOUND: i16 = 70;
 const INVALID_FETCH_SESSION_EPOCH: i16 = 71;
 
+/// From the next version of Fetch on, a leader may name a follower instead of sending records.
+pub(super) const LAST_VERSION: i16 = 10;
+
 /// The size limit for a response, and for each partition in it.
 const MAX_BYTES: i32 = 1 << 20;
 
@@ -167,7 +170,8 @@ impl Cluster {
     ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
         for (leader, offsets) in self.by_leader(from).await? {
-            let response = self.call_node(leader, 4..=12, &request(&offsets, isolation, wait, NO_SESSION)).await?;
+            let response =
+                self.call_node(leader, 4..=LAST_VERSION, &request(&offsets, isolation, wait, NO_SESSION)).await?;
             check_code(response.error_code)?;
             self.mute(leader, response.throttle_time_ms);
             for (part, offset) in offsets {
@@ -192,7 +196,7 @@ impl Cluster {
         let mut all = Vec::new();
         for (leader, offsets) in self.by_leader(from).await? {
             let fetch = request(&offsets, isolation, wait, session.of(leader));
-            let response = self.call_node(leader, 7..=12, &fetch).await?;
+            let response = self.call_node(leader, 7..=LAST_VERSION, &fetch).await?;
             if matches!(response.error_code, FETCH_SESSION_ID_NOT_FOUND | INVALID_FETCH_SESSION_EPOCH) {
                 session.0.remove(&leader);
                 continue;
@@ -229,10 +233,7 @@ impl Cluster {
         let topics = response.responses.iter().filter(|topic| topic.topic.as_str() == &*part.topic);
         let partition =
             topics.flat_map(|topic| &topic.partitions).find(|partition| partition.partition_index == part.index);
-        // A leader that names a follower sends no records, but does if it is asked again.
-        let Some(partition) = partition.filter(|it| it.error_code != 0 || it.preferred_read_replica.0 < 0) else {
-            return Ok(None);
-        };
+        let Some(partition) = partition else { return Ok(None) };
         check_code(partition.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
         let end = match isolation {
             Isolation::ReadUncommitted => partition.high_watermark,

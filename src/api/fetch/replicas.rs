@@ -10,7 +10,7 @@ use crate::api::{Call, Ctx};
 use crate::config::Reads;
 use crate::engine::Refusal;
 use crate::engine::fetch::replicas::{
-    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, refusal_on_follower,
+    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, comes_back, refusal_on_follower,
 };
 use crate::runtime::cluster::Description;
 use crate::runtime::partition::published::{Availability, Published};
@@ -20,7 +20,8 @@ const CATCH_UP: Duration = Duration::from_millis(250);
 
 /// Returns the nodes among which the leader divides this consumer's partitions. It is empty if there is no choice.
 pub(super) fn nodes_for(ctx: &Ctx, call: &Call, rack: &str) -> Vec<i32> {
-    let spreads = ctx.config.cluster.reads == Reads::Spread;
+    let is_known = || call.peer.state.software.get().is_some_and(|(name, version)| comes_back(name, version));
+    let spreads = ctx.config.cluster.reads == Reads::Spread && is_known();
     let leadership =
         ctx.broker.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
     let Some(view) = leadership.map(|leadership| leadership.membership.view()) else { return Vec::new() };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 
-use kafka_protocol::messages::{FetchRequest, FetchResponse};
+use kafka_protocol::messages::{ApiVersionsRequest, FetchRequest, FetchResponse};
 use oncelog::clock::Clock;
 use oncelog::config::{DeclaredAcl, Reads};
 use oncelog::server::BackEnds;
@@ -35,6 +35,13 @@ fn same_answer(leader: &TestBroker, follower: &Follower, offset: i64, isolation:
     })
 }
 
+fn client_of(leader: &TestBroker, software: &str) -> Client {
+    let (mut client, named) =
+        (leader.connect(), ApiVersionsRequest::default().with_client_software_name(text(software)));
+    assert_eq!(client.call(3, &named.with_client_software_version(text("1"))).error_code, 0);
+    client
+}
+
 fn large(name: &str) -> Batch {
     Batch::plain(1).values(&name.repeat(200_000), 1)
 }
@@ -47,7 +54,9 @@ fn the_leader_names_a_follower_by_rack_or_partition_and_serves_a_consumer_that_c
         let mut client = leader.connect();
         assert_eq!(client.create_topic("t", 3), 0);
         assert_eq!(client.produce("t", 0, None, &Batch::plain(2)).code, 0);
-        let named = |part| preferred(&leader.connect().call(12, &fetch_request("t", part, 0, ReadCommitted)));
+        let named = |part| {
+            preferred(&client_of(&leader, "apache-kafka-java").call(12, &fetch_request("t", part, 0, ReadCommitted)))
+        };
         let mut nodes = [0, 1, 2].map(named);
         nodes.sort_unstable();
         assert_eq!(nodes, without_rack, "{reads:?}");
@@ -245,4 +254,30 @@ fn a_follower_gets_consumers_whatever_its_clock_says() {
         let request = in_rack(&format!("r{node_id}"), "t", 0, ReadCommitted);
         eventually("advice", || (preferred(&leader.connect().call(12, &request)) == node_id).then_some(()));
     }
+}
+
+#[test]
+fn reads_are_spread_only_for_clients_that_come_back_and_our_commands_get_their_records() {
+    let leader = leader(|config| config.cluster.reads = Reads::Spread);
+    let (_follower, mut client) = (follower(&leader, 2), leader.connect());
+    assert_eq!(client.create_topic("t", 2), 0);
+    [0, 1].into_iter().for_each(|part| assert_eq!(client.produce("t", part, None, &Batch::plain(1)).code, 0));
+    let is_sent_away = |mut client: Client, rack: &str| {
+        let mut ask =
+            |part| preferred(&client.call(12, &fetch_request("t", part, 0, ReadCommitted).with_rack_id(text(rack))));
+        [ask(0), ask(1)].contains(&2)
+    };
+    for (software, rack, expected) in [
+        ("apache-kafka-java", "", true),
+        ("confluent-kafka-python", "", true),
+        ("sarama", "elsewhere", true),
+        ("kgo", "", false),
+        ("kgo", "elsewhere", false),
+        ("kgo", "r2", true),
+        ("new-client", "", false),
+    ] {
+        assert_eq!(is_sent_away(client_of(&leader, software), rack), expected, "{software} in {rack:?}");
+    }
+    assert!(!is_sent_away(leader.connect(), ""), "a client without a name, such as kafkajs");
+    assert_eq!(crate::commands::told(&leader, "consume t").lines().count(), 2);
 }
