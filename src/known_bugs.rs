@@ -115,6 +115,8 @@ pub enum Bug {
     StoredBeforeUpload,
     /// The same for a piece of an append.
     BulkStoredBeforeUpload,
+    /// A lax follower claims the lead although the last group that it has read makes the cluster stricter.
+    UnappliedStrictnessIgnored,
     /// A follower that is behind tells a consumer that its offset is out of range.
     FollowerSaysOutOfRange,
     /// Chunks are evicted although the bucket lacks their bytes.
@@ -287,7 +289,8 @@ pub const OF_CLUSTER_RESCUES: [(Bug, &str); 4] = [
 pub const OF_CLUSTER_SIGNS: [(Bug, &str); 1] = [(Bug::CopyOfDatabaseTrusted, "copy-of-database-trusted")];
 
 /// The bugs in how the members of a cluster work together.
-pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 5] = [
+pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 6] = [
+    (Bug::UnappliedStrictnessIgnored, "unapplied-strictness-ignored"),
     (Bug::ClaimInOwnFormat, "claim-in-own-format"),
     (Bug::UpgradedWithoutAllMembers, "upgraded-without-all-members"),
     (Bug::WarmedOnlyOnce, "warmed-only-once"),

@@ -9,6 +9,7 @@ use super::features::{Feature, features};
 use crate::config::{Config, OfferIds};
 use crate::engine::Refusal;
 use crate::engine::access::Access;
+use crate::engine::partition::TxnProtocol;
 use crate::wire::Api;
 use crate::wire::apis::Offer;
 
@@ -40,14 +41,23 @@ pub fn offer(config: &Config, software: &str) -> Offer {
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let refused = |refusal| Codes::new(ctx, call).of(Some(refusal));
-    respond(call, &ctx.config, (&ctx.broker.access(), ctx.broker.identity().incarnation), &refused)
+    let (access, incarnation) = (&ctx.broker.access(), ctx.broker.identity().incarnation);
+    let leader = LeaderFacts { access, incarnation, transaction_version: ctx.config.transactions.version };
+    respond(call, &ctx.config, &leader, &refused)
+}
+
+/// What the response says about the whole cluster. Clients take the feature levels from any broker.
+pub(super) struct LeaderFacts<'a> {
+    pub(super) access: &'a Access,
+    pub(super) incarnation: i32,
+    pub(super) transaction_version: i16,
 }
 
 /// This needs no broker, so a follower answers too. `code_of` returns the code of a refusal.
 pub(super) fn respond(
     call: &Call,
     config: &Config,
-    (access, incarnation): (&Access, i32),
+    &LeaderFacts { access, incarnation, transaction_version }: &LeaderFacts<'_>,
     code_of: &dyn Fn(Refusal) -> i16,
 ) -> HandlerResult {
     let request: ApiVersionsRequest = call.decode()?;
@@ -55,8 +65,12 @@ pub(super) fn respond(
     if call.version >= NAMES_SOFTWARE_SINCE && !named {
         return call.encode(&ApiVersionsResponse::default().with_error_code(code_of(Refusal::InvalidRequest)));
     }
-    let mut response =
-        ApiVersionsResponse::default().with_api_keys(offered(offer(config, &request.client_software_name)));
+    let mut offer = offer(config, &request.client_software_name);
+    // A client keeps this connection if the broker takes over, and must be able to go on in the protocol that it uses.
+    if transaction_version >= 2 {
+        offer.transactions = TxnProtocol::EpochPerTransaction;
+    }
+    let mut response = ApiVersionsResponse::default().with_api_keys(offered(offer));
     if access.subscriptions.is_empty() {
         // A client that sees these APIs keeps polling for a subscription (V-124).
         response.api_keys.retain(|row| !Api::from_key(row.api_key).is_some_and(Api::is_telemetry));
@@ -71,7 +85,7 @@ pub(super) fn respond(
         .get_or_init(|| (kept(&request.client_software_name), kept(&request.client_software_version)));
     // Feature levels change only across a restart.
     let epoch = i64::from(incarnation);
-    let features = features(config);
+    let features = features(transaction_version);
     let response = response
         .with_supported_features(supported(&features, call.version))
         .with_finalized_features(finalized(&features));

@@ -1,7 +1,5 @@
 //! The cluster's feature levels, for ApiVersions and UpdateFeatures.
 
-use crate::config::Config;
-
 /// A feature with its supported range and its finalized level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Feature {
@@ -13,8 +11,7 @@ pub(super) struct Feature {
 
 /// The features that apply to this broker. An unsupported protocol (`streams.version`)
 /// and multi-node features (`kraft.version`, `eligible.leader.replicas.version`) are omitted.
-pub(super) fn features(config: &Config) -> [Feature; 4] {
-    let level = config.transactions.version;
+pub(super) fn features(transaction_version: i16) -> [Feature; 4] {
     [
         // Level 1 stands for the consumer protocol of KIP-848.
         Feature { name: "group.version", lowest: 0, highest: 1, level: 1 },
@@ -23,6 +20,6 @@ pub(super) fn features(config: &Config) -> [Feature; 4] {
         // Level 1 stands for the share groups of KIP-932.
         Feature { name: "share.version", lowest: 0, highest: 1, level: 1 },
         // At level 2, clients that know KIP-890 use it.
-        Feature { name: "transaction.version", lowest: 0, highest: level, level },
+        Feature { name: "transaction.version", lowest: 0, highest: transaction_version, level: transaction_version },
     ]
 }

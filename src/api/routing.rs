@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::FetchRequest;
 
+use super::api_versions::LeaderFacts;
 use super::ctx::{Call, Close, undecodable};
 use super::refused::refused_without_broker;
 use super::service::Handled;
@@ -107,12 +108,14 @@ pub fn is_for_follower(call: &Call, config: &Config) -> bool {
 }
 
 /// Returns the follower's own answer, or `None` if the leader must answer. That includes a request without any entry that
-/// could carry an error.
-pub fn answer(call: &Call, config: &Config, rules: &ClientRules) -> Option<Handled> {
+/// could carry an error. `leaders_version` is the leader's `transactions.version`, if it is known.
+pub fn answer(call: &Call, config: &Config, rules: &ClientRules, leaders_version: Option<i16>) -> Option<Handled> {
     let code_of = |refusal| call.code(refusal);
     let answered = match (route(call.api), call.api) {
         (Route::Local, Api::ApiVersions) => {
-            api_versions::respond(call, config, (&rules.access, rules.incarnation), &code_of).map(Some)
+            let transaction_version = leaders_version.unwrap_or(config.transactions.version);
+            let leader = LeaderFacts { access: &rules.access, incarnation: rules.incarnation, transaction_version };
+            api_versions::respond(call, config, &leader, &code_of).map(Some)
         }
         (Route::Local, _) => sasl::respond(call, &code_of).map(Some),
         (Route::Empty, _) => refused_without_broker(call, codes::NONE),

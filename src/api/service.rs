@@ -8,6 +8,7 @@ use crate::engine::TransactionalId;
 use crate::engine::access::Principal;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::audit::ConsumerGuard;
+use crate::runtime::cluster::Login;
 use crate::runtime::log_reads::Transfer;
 use crate::runtime::rounds::{Rounds, Seat};
 use crate::runtime::share_groups::SessionsGuard;
@@ -69,11 +70,18 @@ pub struct ConnectionState {
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.
     pub consumer: OnceLock<ConsumerGuard>,
     pub sent_away: Mutex<crate::engine::fetch::replicas::SentAway>,
+    /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
+    pub credential: OnceLock<&'static str>,
     /// Set once this broker has refused a Produce as a follower.
     pub has_refused_produce: OnceLock<()>,
 }
 
 impl Peer {
+    /// How the client has got its principal, as in [`Login::credential`].
+    pub fn credential(&self) -> &'static str {
+        self.state.credential.get().copied().unwrap_or(Login::ANONYMOUS)
+    }
+
     /// Returns the principal, which is `User:ANONYMOUS` without SASL or a client certificate (S-801).
     pub const fn principal(&self) -> &Principal {
         &self.principal

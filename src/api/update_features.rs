@@ -16,7 +16,9 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: UpdateFeaturesRequest = call.decode()?;
     let updates = request.feature_updates;
     let mut response = UpdateFeaturesResponse::default();
-    if let Some(message) = updates.iter().find_map(|update| check(&features(&ctx.config), update).err()) {
+    if let Some(message) =
+        updates.iter().find_map(|update| check(&features(ctx.config.transactions.version), update).err())
+    {
         response.error_code = Codes::new(ctx, call).of(Some(Refusal::InvalidUpdateVersion));
         response.error_message = Some(StrBytes::from_string(message));
     } else if call.version < SINGLE_RESULT_SINCE {

@@ -176,6 +176,7 @@ settings! {
         database_bytes_per_second: u64 = 16 * MIB, bytes(0, 1 << 40), "rate of large appends beyond which they go to the bucket";
         bind, Address, "bind address for requests that other brokers forward; default: a listener's host and port 9646, or a free port";
         advertised, Advertised, "address at which the other brokers reach cluster.bind; default: the bind address or host name";
+        relax_acls: bool = false, Switch, "let this broker lead although it enforces ACLs less strictly than the cluster has so far";
         lease_ms: i64 = 2_000, ms(1_000, INT), "silence of the leader after which a follower takes over";
         checkpoint_interval_ms: i64 = 60_000, ms(100, 3_600_000), "time after which changes are copied to the bucket";
         history_ms: i64 = 86_400_000, ms(60_000, YEARS), "how long earlier checkpoints and their records stay in the bucket";

@@ -19,7 +19,7 @@ use super::{ApiError, admin};
 use crate::auth::tls::Acceptor;
 use crate::config::Config;
 use crate::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
-use crate::runtime::cluster::Lead;
+use crate::runtime::cluster::{Lead, Login};
 
 /// These describe the broker that is asked.
 const OWN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
@@ -147,7 +147,9 @@ impl MemberPorts {
 
     async fn reach(&self, port: HttpPort, Remote { address, certificate }: &Remote) -> Result<Reached, String> {
         self.dialer.membership.outage().map_or(Ok(()), Err)?;
-        let client = HttpClient { port, address: *address, certificate: certificate.clone() };
+        let membership = &self.dialer.membership;
+        let is_valid = || membership.is_login_valid_at(membership.lead(), Login::ADMIN_PORT, Login::CERTIFICATE);
+        let client = HttpClient { port, address: *address, certificate: certificate.clone().filter(|_| is_valid()) };
         self.dialer.reach(&Hello::Http(client), Dialer::deadline()).await
     }
 

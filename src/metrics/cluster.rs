@@ -17,6 +17,7 @@ pub(super) struct Cluster {
     node_id: IntGauge,
     format: IntGauge,
     members: IntGauge,
+    differences: IntGauge,
     warm: IntGauge,
     leader_unreachable: IntGauge,
     follower_requests: Counters<FollowerResult>,
@@ -76,6 +77,7 @@ impl Cluster {
         Ok(Self {
             leader: gauge("leader", "1 while this broker leads and reaches the database")?,
             members: gauge("members", "Node ids that have announced themselves within five seconds")?,
+            differences: gauge("differences", "Settings in which the members differ, and addresses that two of them advertise")?,
             node_id: gauge("node_id", "The node id of this broker")?,
             format: gauge("format", "The format in which the cluster stores its data")?,
             warm: gauge("warm", "1 while this broker follows, is up to date and could take over without a download")?,
@@ -149,6 +151,10 @@ impl Metrics {
         cluster.members.set(count(members as u64));
         cluster.halted.set(is_halted.into());
         cluster.standby_missing.set((cluster.wants_standby && !has_synchronous_standby).into());
+    }
+
+    pub fn set_differences(&self, differences: usize) {
+        self.cluster.iter().for_each(|cluster| cluster.differences.set(count(differences as u64)));
     }
 
     /// For a broker that cannot join the cluster, and so reads no roster.

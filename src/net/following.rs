@@ -18,7 +18,7 @@ use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE
 use crate::config::Config;
 use crate::engine::SortedMap;
 use crate::metrics::{FollowerResult, Metrics};
-use crate::runtime::cluster::{Lead, Membership, RESIGNING};
+use crate::runtime::cluster::{Description, Lead, Membership, RESIGNING};
 use crate::runtime::response_memory::{Lane, ResponseMemory};
 use crate::runtime::rounds::Rounds;
 use crate::wire::Api;
@@ -161,16 +161,19 @@ impl Shared {
 
     fn serves_records(&self, peer: &Arc<Peer>, request: &Incoming) -> bool {
         let membership = self.membership();
-        let follows =
-            || self.handlers.get().is_none() && matches!(membership.lead(), Lead::Other(_)) && membership.has_lease();
         request.api == Api::Fetch
-            && follows()
+            && self.handlers.get().is_none()
+            && membership.has_lease()
+            && membership.fetches_as_leader()
+            && membership.is_login_valid_at(membership.lead(), peer.listener.as_str(), peer.credential())
             && routing::is_for_follower(&Call::new(peer, request.clone()), &self.config)
     }
 
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
-        let handled = routing::answer(&Call::new(peer, request), &self.config, &*self.membership().rules()?)?;
+        let (rules, view) = (self.membership().rules()?, self.membership().view());
+        let leaders_version = view.leader().and_then(Description::settings).map(|it| it.transaction_version);
+        let handled = routing::answer(&Call::new(peer, request), &self.config, &rules, leaders_version)?;
         self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
         Some(handled)
     }
@@ -235,6 +238,9 @@ impl Shared {
                 && let Some(handled) = self.answer(peer, request.clone())
             {
                 return Ok(handled);
+            }
+            if !self.membership().is_login_valid_at(lead, peer.listener.as_str(), peer.credential()) {
+                return Err(format!("the leader's listeners would not admit this client ({})", peer.credential()));
             }
             let forwarded = self.forward(peer, tunnel, &request);
             let forwarded = match route {

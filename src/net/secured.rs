@@ -20,6 +20,7 @@ use crate::auth::tls::Acceptor;
 use crate::config::Protocol;
 use crate::engine::access::Principal;
 use crate::metrics::{AuthenticationResult, Credential};
+use crate::runtime::cluster::Login;
 
 /// The TLS and SASL settings of a listener. The default is PLAINTEXT.
 #[derive(Default)]
@@ -64,6 +65,7 @@ impl PendingConnection<'_> {
         if let Some(named) = &named {
             let result = if named.is_ok() { AuthenticationResult::Succeeded } else { AuthenticationResult::Failed };
             self.net.observer.authenticated(Credential::Certificate, result);
+            self.peer.state.credential.get_or_init(|| Login::CERTIFICATE);
         }
         self.serve(stream, None, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
     }
@@ -93,6 +95,9 @@ impl PendingConnection<'_> {
         let mut session = self.security.sasl.as_ref().map(|sasl| SaslSession::new(sasl, net, peer.address));
         if let Some(session) = &mut session {
             principal = self.in_time(Box::pin(login::run(stream, session, peer, net))).await??;
+            if let Some(mechanism) = session.mechanism() {
+                peer.state.credential.get_or_init(|| mechanism.as_str());
+            }
         }
         let _permit = self.in_time(peer.state.presence.look_after(net.connection_permit(&peer.listener))).await?;
         drop(self.slot);

@@ -71,6 +71,10 @@ impl<'a> SaslSession<'a> {
         self.current.as_ref().map(|current| &current.principal)
     }
 
+    pub(super) fn mechanism(&self) -> Option<Mechanism> {
+        self.current.as_ref().map(|current| current.mechanism)
+    }
+
     /// Takes a failure that the client has not acknowledged yet. Some clients disconnect instead of acknowledging.
     pub(super) fn take_failure(&mut self) -> Option<ConnectionDenial> {
         if let State::Failing(denial) = std::mem::replace(&mut self.state, State::Closed) { Some(denial) } else { None }

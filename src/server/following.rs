@@ -84,6 +84,11 @@ impl Member {
         let (Limits { cache_bytes, journal_bytes, .. }, position) = (mirror.limits(), follower.position().number);
         let (cluster_id, node_id) = (mirror.cluster_id(), self.config.cluster.node_id);
         tracing::info!(cluster_id, node_id, position, cache_bytes, journal_bytes, "joined the cluster");
+        if self.config.cluster.relax_acls {
+            tracing::warn!(
+                "cluster.relax_acls lets this broker lead whatever its acl. settings are: remove it after the change"
+            );
+        }
         let _warming = self.start_threads(&mirror)?;
         self.stand(follower).inspect_err(|_| mirror.close_downloads())
     }
@@ -122,8 +127,7 @@ impl Member {
 
     fn stand(&self, follower: Follower) -> Result<Arc<Writer>, NoLead> {
         let (Self { config, metrics, membership, .. }, timing) = (self, self.membership.timing());
-        let mut candidate =
-            Candidate::new(follower, Arc::clone(membership), config.cluster.lease_ms, Arc::clone(metrics));
+        let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
         let ((to_open, openings), (to_finish, opened)) = (channel::<Opening>(), channel());
         thread("open-logs", move || drop(openings.iter().try_for_each(|opening| to_finish.send(opening.run()))))?;
         while !self.is_leaving.load(Ordering::Relaxed) {

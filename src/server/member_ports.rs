@@ -8,7 +8,6 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::StartError;
 use super::following::Member;
 use super::http_ports::HttpTls;
 use super::listener_security::Keys;
@@ -16,6 +15,7 @@ use super::observer::ConnectionObserver;
 use super::serving::{Serving, Shared};
 use super::sockets::{self, BoundSockets, ClientSockets};
 use super::wrong_listener::WrongListener;
+use super::{StartError, published_settings};
 use crate::api::service::Service;
 use crate::auth::tls::MemberKey;
 use crate::clock::Clock;
@@ -57,6 +57,7 @@ fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_por
         tunnel: address(config.cluster.advertised.at(tunnel_port)),
         certificate: key.fingerprint,
         lease_ms: config.cluster.lease_ms,
+        settings: Some(Arc::new(published_settings::of(config))),
     }
 }
 
@@ -92,7 +93,10 @@ impl ClusterPorts {
             MemberKey::generate().map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
         let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
-        let membership = Arc::new(Membership::new(Arc::new(RealTiming::new(clock.clone()))));
+        let membership = Arc::new(Membership::new(
+            Arc::new(RealTiming::new(clock.clone())),
+            contact.settings.clone().unwrap_or_default(),
+        ));
         let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
         let reader = Arc::new(super::follower_reads::handlers((config, clock), metrics, &membership)?);
         let following =

@@ -16,6 +16,7 @@ mod member_ports;
 mod missing_data;
 mod observer;
 mod program;
+mod published_settings;
 mod restart;
 mod serve;
 mod serving;

@@ -35,6 +35,9 @@ pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
 pub const IMPORT_UNFINISHED: &str = "import.unfinished";
 /// An empty directory that marks data which a restore may have taken back in time. See [`super::restored`].
 pub const RESTORED: &str = "restored";
+/// Empty directories with which a cluster remembers how strictly its members have enforced ACLs. No export has them.
+pub const ACLS_ENFORCED: &str = "acls.enforced";
+pub const ACLS_STRICT: &str = "acls.strict";
 /// The folder with all that a broker in cluster mode keeps. Every startup empties it.
 pub const CACHE: &str = "cache";
 /// What a directory may hold although no broker has served from it.

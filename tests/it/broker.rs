@@ -60,6 +60,8 @@ impl TestBroker {
         let mut config = config(&dir);
         if cluster::is_mode_of_this_test() {
             cluster::enable(&mut config);
+            // Some tests start their only broker again without ACLs.
+            config.cluster.relax_acls = true;
         }
         change(&mut config);
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();

@@ -2,6 +2,7 @@
 
 mod capacity;
 mod replicas;
+mod settings;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -427,13 +428,4 @@ fn a_wrong_declaration_stops_a_follower_before_it_is_ready() {
     let started = async { tokio::time::timeout(Duration::from_secs(30), start(own, dependencies)).await };
     let refused = Runtime::new().unwrap().block_on(started).expect("it follows").err().unwrap();
     assert!(refused.to_string().contains("retention.mss"), "{refused}");
-}
-
-#[test]
-fn two_members_with_one_address_are_named() {
-    let leader = leader(|_| {});
-    let port = Some(leader.address().port());
-    let share = |config: &mut Config| config.listeners.open(ListenerName::External).advertised.port = port;
-    let _follower = follower_on(&leader, 2, leader.back_ends.connect(), share);
-    assert!(page(&leader.admin().to_string(), "/readyz").unwrap().contains("nodes 1 and 2 both advertise"));
 }

@@ -12,7 +12,7 @@ use crate::engine::Refusal;
 use crate::engine::fetch::replicas::{
     Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, comes_back, refusal_on_follower,
 };
-use crate::runtime::cluster::Description;
+use crate::runtime::cluster::{Description, Settings};
 use crate::runtime::partition::published::{Availability, Published};
 
 /// How long a follower waits for records that its consumer has had from the leader.
@@ -24,11 +24,19 @@ pub(super) fn nodes_for(ctx: &Ctx, call: &Call, rack: &str) -> Vec<i32> {
     let spreads = ctx.config.cluster.reads == Reads::Spread && is_known();
     let leadership =
         ctx.broker.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
-    let Some(view) = leadership.map(|leadership| leadership.membership.view()) else { return Vec::new() };
+    let Some(membership) = leadership.map(|leadership| &leadership.membership) else { return Vec::new() };
+    let (view, settings, listener) = (membership.view(), membership.settings(), call.peer.listener.as_str());
+    // Any other follower would send this consumer back, or could not log it in.
+    let agrees = |theirs: &Settings| {
+        theirs.authorizes_as(settings) && theirs.logs_in_as(settings, listener, call.peer.credential())
+    };
     let own = Replica { node: ctx.broker.identity().node_id, rack: ctx.config.cluster.rack.as_deref() };
     let can_serve = |it: &Description| it.serves() && it.condition.served.is_some() && it.condition.lag_ms < MAX_LAG_MS;
     let followers = view.followers().filter(|(member, contact)| {
-        member.node != own.node && can_serve(member) && contact.listener(call.peer.listener.as_str()).is_some()
+        member.node != own.node
+            && can_serve(member)
+            && contact.listener(listener).is_some()
+            && member.settings().is_none_or(agrees)
     });
     let followers = followers.map(|(member, contact)| Replica { node: member.node, rack: contact.rack.as_deref() });
     candidates(&std::iter::once(own).chain(followers).collect::<Vec<_>>(), rack, spreads)

@@ -7,7 +7,8 @@ use crate::config::{Cluster, DatabaseReplication};
 use crate::postgres::ServerFacts;
 use crate::server::{open_bucket, open_database};
 use crate::store::cluster::backend::{Identity, Objects, Unavailable};
-use crate::store::cluster::members::halted_advice;
+use crate::store::cluster::differences::{differences, unfit_members};
+use crate::store::cluster::members::{Description, halted_advice};
 
 const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be running \
@@ -49,14 +50,30 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
         report.fail("fsync is off", "the database can lose commits in a power cut: set fsync = on".to_owned());
     }
     check_standby(&facts, settings.database_replication, report);
-    let identity = database.journal().identity().map_err(|error| error.why)?;
+    let mut journal = database.journal();
+    let identity = journal.identity().map_err(|error| error.why)?;
     match &identity {
         Some(Identity { halted: Some(reason), .. }) => report.fail("its cluster is halted", halted_advice(reason)),
         Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
         None if facts.may_create_schema => report.ok("it holds no cluster yet, and the user may create one"),
         None => return Err("the user may not create the schema oncelog: grant it CREATE on the database".to_owned()),
     }
+    if identity.is_some() {
+        check_members(&Description::all(&journal.announce(None, false).map_err(|error| error.why)?), report);
+    }
     Ok(identity)
+}
+
+/// A difference is no failure, because every rolling change passes through one.
+fn check_members(members: &[Description], report: &mut Report<'_>) {
+    let differences = differences(members);
+    if differences.is_empty() && members.iter().filter_map(Description::settings).count() > 1 {
+        report.ok("its members agree in who may do what, and in what is kept");
+    }
+    differences.into_iter().for_each(|difference| report.note(difference));
+    for why in unfit_members(members) {
+        report.fail("a member cannot lead", format!("{why}: its log and its /readyz have the remedy"));
+    }
 }
 
 pub(super) fn awaits_standby(facts: &ServerFacts) -> bool {

@@ -9,6 +9,7 @@ use crate::cli::table::{json, table};
 use crate::config::Config;
 use crate::server::{BackEnds, open_database};
 use crate::store::cluster::backend::{Position, SharedJournal, Unavailable};
+use crate::store::cluster::differences::{differences, unfit_members};
 use crate::store::cluster::members::{Contact, Description, halted_advice};
 use crate::store::cluster::{Bucket, BucketUsage};
 
@@ -34,6 +35,8 @@ struct Database {
     last: Position,
     journal_bytes: u64,
     members: Vec<Member>,
+    #[serde(skip)]
+    findings: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -42,7 +45,7 @@ struct Member {
     is_leader: bool,
     release: String,
     group: i64,
-    /// `warm`, `cold` or `joining`.
+    /// `warm`, `cold`, `isolated`, `joining` or `refused`.
     state: &'static str,
     lag_ms: i64,
     /// The highest format that its release knows.
@@ -100,7 +103,8 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     if database.is_none() && bucket.is_none() {
         return Err(problems.join("; "));
     }
-    if let Some(Database { halted, members, .. }) = &database {
+    if let Some(Database { halted, members, findings, .. }) = &database {
+        problems.extend_from_slice(findings);
         let has_leader = members.iter().any(|member| member.is_leader);
         problems.extend(
             halted.as_deref().map(halted_advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())),
@@ -125,8 +129,10 @@ fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Opt
 fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unavailable> {
     let identity = journal.identity()?.ok_or_else(|| Unavailable::new("the database holds no cluster".to_owned()))?;
     let (roster, bounds) = (journal.announce(None, false)?, journal.bounds()?);
+    let members = Description::all(&roster);
     let database = Database {
-        members: Description::all(&roster).into_iter().map(Member::of).collect(),
+        findings: [unfit_members(&members), differences(&members)].concat(),
+        members: members.into_iter().map(Member::of).collect(),
         halted: roster.halted,
         has_synchronous_standby: roster.has_synchronous_standby,
         first_group: bounds.first.number,

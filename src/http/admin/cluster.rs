@@ -23,6 +23,9 @@ pub struct ClusterView {
     /// The format in which the cluster stores its data.
     pub format: u8,
     pub members: Vec<MemberView>,
+    /// One sentence for each member that cannot lead, and for each setting in which the members differ.
+    #[serde(default)]
+    pub differences: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -30,7 +33,7 @@ pub struct MemberView {
     pub node_id: i32,
     /// `leader` or `follower`.
     pub role: String,
-    /// `warm`, `cold`, `isolated` or `joining`.
+    /// `warm`, `cold`, `isolated`, `joining` or `refused`.
     pub state: String,
     pub release: String,
     /// The highest format that its release knows.
@@ -76,8 +79,13 @@ impl ClusterView {
                 read_bytes: member.condition.served.map(|served| served.bytes),
             }
         };
-        let (mirror, members) = (leadership.writer.mirror(), leadership.membership.view().members);
-        Self { leader: mirror.member().0, format: mirror.format(), members: members.iter().map(member).collect() }
+        let (mirror, view) = (leadership.writer.mirror(), leadership.membership.view());
+        Self {
+            leader: mirror.member().0,
+            format: mirror.format(),
+            members: view.members.iter().map(member).collect(),
+            differences: view.findings(),
+        }
     }
 }
 

@@ -27,10 +27,11 @@ pub(super) const READS: &[ReadRoute] = &[
 fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) -> Value {
     let writer = &leadership.writer;
     let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
-    let ClusterView { format, members, .. } = ClusterView::of(leadership);
+    let ClusterView { format, members, differences, .. } = ClusterView::of(leadership);
     json!({
         "format": format,
         "members": members,
+        "differences": differences,
         "journal_bytes": writer.journal_bytes(),
         "journal_limit_bytes": limits.journal_bytes,
         "database_bytes": writer.appended_bytes(),

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use super::fitness::assess;
 use super::{Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
+use crate::config::Config;
 use crate::engine::Now;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
@@ -27,6 +29,7 @@ pub struct Candidate {
     /// The logs that are to be opened.
     openings: Vec<Opening>,
     membership: Arc<Membership>,
+    config: Arc<Config>,
     lease_ms: i64,
     /// When a journal that has stayed silent may be claimed.
     claim_mono_ms: i64,
@@ -61,13 +64,19 @@ pub enum Candidacy {
 }
 
 impl Candidate {
-    pub fn new(follower: Follower, membership: Arc<Membership>, lease_ms: i64, metrics: Arc<Metrics>) -> Box<Self> {
-        let now = follower.mirror().now();
+    pub fn new(
+        follower: Follower,
+        membership: Arc<Membership>,
+        config: Arc<Config>,
+        metrics: Arc<Metrics>,
+    ) -> Box<Self> {
+        let (now, lease_ms) = (follower.mirror().now(), config.cluster.lease_ms);
         Box::new(Self {
             follower: Box::new(follower),
             logs: LogFollower::new(Arc::clone(&membership)),
             openings: Vec::new(),
             membership,
+            config,
             lease_ms,
             claim_mono_ms: now.mono_ms + lease_ms,
             announce_mono_ms: now.mono_ms,
@@ -178,6 +187,7 @@ impl Candidate {
     fn is_due(&self, now: Now) -> bool {
         let has_warm_one = || self.membership.view().followers().any(|(it, _)| it.condition.standing == Standing::Warm);
         match (self.follower.is_vacant(), !self.membership.is_warm() && has_warm_one()) {
+            _ if self.membership.fitness().is_refused() => false,
             (true, false) => true,
             (true, true) | (false, false) => now.mono_ms >= self.claim_mono_ms,
             (false, true) => now.mono_ms >= self.claim_mono_ms + self.lease_ms,
@@ -195,17 +205,25 @@ impl Candidate {
         let (view, (_, writer)) = (self.membership.view(), self.follower.mirror().member());
         let own = view.members.iter().find(|member| member.writer == writer);
         // Two rows show that the leader has another node id, so clients can tell the two apart.
-        if own.is_some() && view.leader().is_some() && self.membership.has_lease() {
+        let is_admitted = own.is_some() && !self.membership.fitness().is_refused();
+        if is_admitted && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
-        let essence =
-            |it: Condition| (it.standing, it.is_isolated, it.served.map(|Served { partitions, .. }| partitions > 0));
+        let essence = |it: Condition| {
+            (it.standing, it.is_isolated, it.fitness, it.served.map(|Served { partitions, .. }| partitions > 0))
+        };
         own.is_some_and(|own| own.contact.is_some() && essence(own.condition) != essence(self.condition()))
     }
 
     fn condition(&self) -> Condition {
         let (standing, is_isolated) = (self.membership.standing(), self.membership.isolation().is_some());
-        Condition { standing, is_isolated, lag_ms: self.lag_ms(), served: Some(self.membership.logs.served()) }
+        Condition {
+            standing,
+            is_isolated,
+            lag_ms: self.lag_ms(),
+            served: Some(self.membership.logs.served()),
+            fitness: self.membership.fitness(),
+        }
     }
 
     fn announce(&mut self, now: Now) -> Result<(), StoreError> {
@@ -213,6 +231,8 @@ impl Candidate {
         self.metrics.set_follower_lag(self.lag_ms());
         let roster = self.follower.announce(self.condition())?;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
+        // An announcement precedes every claim, so the claim follows the very group that was assessed.
+        self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view()));
         let (node, writer) = self.follower.mirror().member();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
         if !has_row && self.membership.view().is_open {

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use super::settling::Settling;
 use super::{Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
-use crate::engine::{SortedMap, SortedSet};
+use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
@@ -143,6 +143,7 @@ impl Leadership {
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.settling.check(&self.writer, &view.members);
+            self.settle_strictness(roster, &view)?;
             if let Err(why) = self.tidy_roster(roster, &view) {
                 tracing::debug!(%why, "the row of a broker that has stopped is changed later");
             }
@@ -156,6 +157,27 @@ impl Leadership {
             tracing::warn!("{NO_STANDBY}");
         }
         self.writer.check()
+    }
+
+    /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
+    /// only `cluster.relax_acls` allows.
+    fn settle_strictness(&self, roster: &Roster, view: &View) -> Result<(), StoreError> {
+        let (stored, own) = (self.writer.mirror().strictness(), self.membership.settings().strictness);
+        let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
+        let least = of_members.iter().copied().fold(own, Ord::min);
+        if own < stored {
+            let change = "the cluster enforces ACLs less strictly from now on, as cluster.relax_acls allows";
+            tracing::warn!(target: "oncelog::audit", setting = own.as_str(), "{change}");
+            self.writer.set_strictness(own)
+        } else if least > stored && of_members.len() == roster.members.len() {
+            tracing::info!(
+                setting = least.as_str(),
+                "all members enforce ACLs, so no less strict broker can lead from now on"
+            );
+            self.writer.set_strictness(least)
+        } else {
+            Ok(())
+        }
     }
 
     /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
@@ -237,19 +259,6 @@ impl Leadership {
         Ok(newest)
     }
 
-    /// Clients that are told one address for two node ids may never reach the leader.
-    fn shared_address(&self) -> Option<String> {
-        let (members, mut owners) = (self.membership.view().members, SortedMap::new());
-        let contacts = members.iter().filter(|it| it.serves()).filter_map(|it| Some((it.node, it.contact.as_ref()?)));
-        let mut listeners = contacts.flat_map(|(node, contact)| contact.listeners.iter().map(move |it| (node, it)));
-        listeners.find_map(|(node, (name, address))| {
-            let first = owners.insert((name, address.to_string()), node)?;
-            Some(format!(
-                "nodes {first} and {node} both advertise {address}: give each its own listeners.{name}.advertised"
-            ))
-        })
-    }
-
     fn isolated_follower(&self) -> Option<String> {
         let view = self.membership.view();
         let (follower, _) = view.followers().find(|(member, _)| member.condition.is_isolated)?;
@@ -303,7 +312,7 @@ impl Leadership {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
         let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
-        let of_members = self.shared_address().into_iter().chain(self.isolated_follower());
+        let of_members = self.membership.view().findings().into_iter().chain(self.isolated_follower());
         let of_journal: Vec<String> = match self.writer.mirror().missing_checkpoint() {
             Some(why) => vec![format!("the journal is kept, because {why}")],
             None => Upkeep::ALL.into_iter().filter_map(grows).collect(),

@@ -236,10 +236,11 @@ impl LogFollower {
     fn read_catalog(&mut self, mirror: &Mirror) -> Result<(), StoreError> {
         let began = mirror.now();
         let ((rows, starts), incarnation) = (mirror.logs()?, mirror.incarnation()?);
-        let catalog = Arc::new(Catalog::of(rows.topics));
+        let (catalog, highest_epoch) = (Arc::new(Catalog::of(rows.topics)), mirror.highest_epoch()?);
         (self.rows, self.starts, self.unread) = (rows.parts.into_iter().collect(), Some(starts), CatalogChange::None);
         let mut state = self.membership.logs.state.lock();
         (state.catalog, state.incarnation) = (catalog, incarnation);
+        state.highest_epoch = highest_epoch;
         let is_ended =
             |(part, it): &(&PartitionId, &Wanted)| state.leader_epoch(**part) != Some(it.shared.leader_epoch);
         for part in state.wanted.iter().filter(is_ended).map(|(part, _)| *part).collect::<Vec<_>>() {

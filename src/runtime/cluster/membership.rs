@@ -10,13 +10,16 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
+use super::fitness::Unfit;
 use super::{FollowedLogs, LeaseAlarm};
 use crate::engine::SortedMap;
 use crate::metrics::Metrics;
 use crate::runtime::readiness::Readiness;
 use crate::store::cluster::Timing;
 use crate::store::cluster::backend::Roster;
-use crate::store::cluster::members::{Contact, Description, Standing};
+use crate::store::cluster::differences::{differences, unfit_members};
+use crate::store::cluster::members::{Contact, Description, Fitness, Standing};
+use crate::store::cluster::settings::{Settings, Strictness};
 use crate::store::meta::ClientRules;
 
 /// How long a follower holds a request while it reaches no leader.
@@ -46,6 +49,8 @@ pub struct View {
     pub lingering: Arc<[Description]>,
     /// The node ids of the members, and of the brokers that have stopped and still count as replicas.
     pub registered: Arc<[i32]>,
+    /// Where the members disagree, one sentence each.
+    pub differences: Arc<[String]>,
     /// Whether the ports for clients should be open. They stay so.
     pub is_open: bool,
 }
@@ -54,6 +59,11 @@ impl View {
     /// The other broker that leads, if its row is known.
     pub fn leader(&self) -> Option<&Description> {
         self.members.iter().find(|member| Lead::Other(member.writer) == self.lead)
+    }
+
+    /// Says which members cannot lead, and where the members differ.
+    pub fn findings(&self) -> Vec<String> {
+        [&unfit_members(&self.members), &*self.differences].concat()
     }
 
     /// The followers that serve clients.
@@ -65,6 +75,9 @@ impl View {
 
 pub struct Membership {
     timing: Arc<dyn Timing>,
+    /// Those of this broker.
+    settings: Arc<Settings>,
+    unfit: Mutex<Option<Unfit>>,
     view: watch::Sender<View>,
     pub logs: FollowedLogs,
     /// Since when each broker with a row has not served.
@@ -88,9 +101,11 @@ pub struct Membership {
 }
 
 impl Membership {
-    pub fn new(timing: Arc<dyn Timing>) -> Self {
+    pub fn new(timing: Arc<dyn Timing>, settings: Arc<Settings>) -> Self {
         Self {
             timing,
+            settings,
+            unfit: Mutex::new(None),
             view: watch::Sender::default(),
             logs: FollowedLogs::default(),
             away: Mutex::default(),
@@ -171,11 +186,53 @@ impl Membership {
         idle.extend(roster.absent.iter().filter_map(Description::of));
         *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
         idle.retain(|member| away.get(&member.node).is_some_and(|since_ms| now_ms - since_ms < LINGER_MS));
+        let differences = differences(&members);
+        log_differences(&self.view().differences, &differences);
         self.view.send_modify(|view| {
+            view.differences = differences.into();
             view.members = members.into();
             view.lingering = idle.into();
             view.registered = roster.members.iter().chain(&roster.absent).map(|row| row.node).collect();
         });
+    }
+
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Whether this leader would log in a client that has shown `credential` on `port` here. A leader of a release that
+    /// publishes no settings is trusted to.
+    pub fn is_login_valid_at(&self, leader: Lead, port: &str, credential: &str) -> bool {
+        let view = self.view.borrow();
+        let leader = view.members.iter().find(|member| Lead::Other(member.writer) == leader);
+        leader.is_some_and(|it| it.settings().is_none_or(|theirs| self.settings.logs_in_as(theirs, port, credential)))
+    }
+
+    /// Whether a Fetch that this follower answers gives a client no more than the leader would.
+    pub fn fetches_as_leader(&self) -> bool {
+        match self.view.borrow().leader().map(Description::settings) {
+            None => false,
+            Some(Some(leader)) => self.settings.authorizes_as(leader),
+            // An earlier release says neither whether it enforces its ACLs, nor which topics have a raised epoch.
+            Some(None) => {
+                let has_acls = self.rules().is_none_or(|rules| rules.access.acl_count() > 0);
+                (self.settings.strictness > Strictness::Off || !has_acls) && !self.logs.has_raised_epoch()
+            }
+        }
+    }
+
+    pub(super) fn set_unfit(&self, unfit: Option<Unfit>) {
+        let mut known = self.unfit.lock();
+        match &unfit {
+            _ if *known == unfit => {}
+            Some(Unfit { why, .. }) => tracing::error!("{why}"),
+            None => tracing::info!("this broker can lead now"),
+        }
+        *known = unfit;
+    }
+
+    pub(super) fn fitness(&self) -> Fitness {
+        self.unfit.lock().as_ref().map_or(Fitness::Fit, |unfit| unfit.fitness)
     }
 
     pub(super) fn open(&self) {
@@ -236,7 +293,8 @@ impl Membership {
     }
 
     pub(super) fn standing(&self) -> Standing {
-        match (self.view.borrow().is_open && self.has_lease(), self.is_warm()) {
+        let is_open = self.view.borrow().is_open;
+        match (is_open && self.has_lease() && !self.fitness().is_refused(), self.is_warm()) {
             (false, _) => Standing::Joining,
             (true, false) => Standing::Cold,
             (true, true) => Standing::Warm,
@@ -273,7 +331,8 @@ impl Membership {
 
     /// For a broker that does not lead yet.
     pub fn set_gauges(&self, metrics: &Metrics) {
-        let is_warm = self.is_current() && self.is_warm() && self.lead() != Lead::Recovering;
+        let is_warm =
+            self.is_current() && self.is_warm() && self.fitness() == Fitness::Fit && self.lead() != Lead::Recovering;
         metrics.set_following(is_warm, self.unreached().is_some());
         metrics.set_ready(self.readiness().ready);
     }
@@ -281,6 +340,9 @@ impl Membership {
     /// For a broker that does not lead yet.
     pub fn readiness(&self) -> Readiness {
         let view = self.view();
+        if let Some(Unfit { why, .. }) = self.unfit.lock().clone().filter(|_| view.lead != Lead::Recovering) {
+            return Readiness { ready: false, reasons: vec![why] };
+        }
         if !view.is_open {
             return Readiness { ready: false, reasons: vec![self.status.lock().clone()] };
         }
@@ -289,6 +351,18 @@ impl Membership {
         let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
         let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;
         let ready = outage.is_none() && has_warmed && (unreached.is_none() || has_old_leader);
-        Readiness { ready, reasons: outage.into_iter().chain(unreached).chain(cold).collect() }
+        Readiness {
+            ready,
+            reasons: outage.into_iter().chain(unreached).chain(cold).chain(view.differences.to_vec()).collect(),
+        }
+    }
+}
+
+fn log_differences(before: &[String], now: &[String]) {
+    for difference in now.iter().filter(|difference| !before.contains(difference)) {
+        tracing::warn!("{difference}");
+    }
+    if now.is_empty() && !before.is_empty() {
+        tracing::info!("the members agree again");
     }
 }

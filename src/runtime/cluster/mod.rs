@@ -2,6 +2,7 @@
 //! thread themselves.
 //!
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
+//!   `fitness.rs` says whether its settings allow that.
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
 //! - [`Uploads`] gathers a leader's bulk appends into objects.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
@@ -10,6 +11,7 @@
 
 mod candidate;
 mod checkpointer;
+mod fitness;
 mod followed;
 mod leadership;
 mod log_follower;
@@ -37,7 +39,8 @@ pub use signing::Signing;
 pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
-pub use crate::store::cluster::members::{Address, Contact, Description, Served, Standing};
+pub use crate::store::cluster::members::{Address, Contact, Description, Fitness, Served, Standing};
+pub use crate::store::cluster::settings::{Login, Settings, Strictness};
 pub use crate::store::meta::ClientRules;
 
 use crate::clock::Clock;
@@ -111,6 +114,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
     });
     if let Some(roster) = roster {
         membership.set_members(roster);
+        metrics.set_differences(membership.view().differences.len());
         metrics.set_roster(roster.members.len(), roster.halted.is_some(), roster.has_synchronous_standby);
     }
 }

@@ -12,6 +12,7 @@ use super::format::{Entry, Group, LEADER, check_format, is_damage};
 use super::manifest::Manifest;
 use super::members::{Condition, announce, halted_advice};
 use super::mirror::Mirror;
+use super::settings::Strictness;
 use super::tails::Deletion;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
@@ -149,6 +150,12 @@ impl Follower {
     /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.
     pub fn is_vacant(&self) -> bool {
         self.is_vacant
+    }
+
+    /// The least that a broker must enforce in order to lead after the last group that was read.
+    pub fn strictness(&self) -> Strictness {
+        let unapplied = self.unapplied.iter().flat_map(|(_, group)| &group.entries).map(Strictness::marked_by);
+        unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.mirror.strictness(), Ord::max)
     }
 
     /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).

@@ -1,8 +1,11 @@
 //! What a broker tells the others about itself.
 
+use std::sync::Arc;
+
 use super::Setup;
 use super::backend::{Member, Roster, SharedJournal, Unavailable};
 use super::format::decode_list;
+use super::settings::Settings;
 use crate::engine::fields::{Reader, Writer};
 
 const VERSION: u8 = 1;
@@ -41,6 +44,8 @@ pub struct Contact {
     pub certificate: [u8; 32],
     /// It logs no client in once it has not been up to date for this long.
     pub lease_ms: i64,
+    /// `None` for a release that does not compare settings.
+    pub settings: Option<Arc<Settings>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -58,6 +63,33 @@ pub struct Condition {
     pub lag_ms: i64,
     /// `None` for a leader, and for a release whose followers serve no records.
     pub served: Option<Served>,
+    pub fitness: Fitness,
+}
+
+/// Whether a follower's settings let it lead.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Fitness {
+    #[default]
+    Fit,
+    LaxAcls,
+    SharedAddress,
+}
+
+impl Fitness {
+    const ALL: [Self; 3] = [Self::Fit, Self::LaxAcls, Self::SharedAddress];
+
+    /// Whether it neither serves clients nor claims the lead.
+    pub fn is_refused(self) -> bool {
+        matches!(self, Self::LaxAcls | Self::SharedAddress)
+    }
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Fit => "it can lead",
+            Self::LaxAcls => "it enforces ACLs less strictly than the cluster",
+            Self::SharedAddress => "another member advertises its address",
+        }
+    }
 }
 
 /// What a follower does for consumers.
@@ -94,7 +126,13 @@ impl Standing {
 impl Condition {
     /// One word for an operator.
     pub fn as_str(self) -> &'static str {
-        if self.is_isolated && self.standing > Standing::Joining { "isolated" } else { self.standing.as_str() }
+        if self.fitness.is_refused() {
+            "refused"
+        } else if self.is_isolated && self.standing > Standing::Joining {
+            "isolated"
+        } else {
+            self.standing.as_str()
+        }
     }
 }
 
@@ -106,6 +144,10 @@ impl std::fmt::Display for Address {
 }
 
 impl Address {
+    fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
+    }
+
     fn encode(&self, out: &mut Writer) {
         out.text(&self.host).raw(&self.port.to_be_bytes());
     }
@@ -120,6 +162,14 @@ impl Contact {
         self.listeners.iter().find(|(own, _)| own == name).map(|(_, address)| address)
     }
 
+    /// Returns a listener's name and address that `other` advertises too. A loopback address does not count if clients have
+    /// another listener, because every container has `localhost:9092` by default.
+    pub fn clash_with(&self, other: &Self) -> Option<&(String, Address)> {
+        let is_shared = |(_, own): &&(String, Address)| other.listeners.iter().any(|(_, address)| address == own);
+        let has_own = !self.listeners.iter().all(|listener| is_shared(&listener));
+        self.listeners.iter().filter(is_shared).find(|(_, address)| !(has_own && address.is_loopback()))
+    }
+
     fn encode(&self, out: &mut Writer) {
         self.tunnel.encode(out.optional_text(self.rack.as_deref()).raw(&self.certificate).i64(self.lease_ms));
         out.count(self.listeners.len());
@@ -130,7 +180,7 @@ impl Contact {
         let (rack, certificate, lease_ms) = (from.optional_text()?.map(str::to_owned), from.array()?, from.i64()?);
         let tunnel = Address::decode(from)?;
         let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), Address::decode(from)?)))?;
-        Some(Self { rack, listeners, tunnel, certificate, lease_ms })
+        Some(Self { rack, listeners, tunnel, certificate, lease_ms, settings: None })
     }
 }
 
@@ -148,7 +198,10 @@ impl Description {
                     partitions: u32::from_be_bytes(partitions),
                     bytes: u64::from_be_bytes(bytes),
                 });
-                (Some(contact), Condition { standing, is_isolated, lag_ms, served: served.filter(|_| !leads) })
+                let settings = Settings::decode(from).map(Arc::new);
+                let fitness = from.u8().and_then(|at| Fitness::ALL.get(usize::from(at)).copied()).unwrap_or_default();
+                let condition = Condition { standing, is_isolated, lag_ms, served: served.filter(|_| !leads), fitness };
+                (Some(Contact { settings, ..contact }), condition)
             }
         };
         Some(Self { node: member.node, writer: member.writer, leads, position, format, release, contact, condition })
@@ -162,6 +215,10 @@ impl Description {
             (deposed.leads, deposed.condition) = (false, Condition::default());
         }
         all
+    }
+
+    pub fn settings(&self) -> Option<&Settings> {
+        self.contact.as_ref()?.settings.as_deref()
     }
 
     /// Whether clients can use it.
@@ -187,6 +244,10 @@ pub(super) fn announce(
         contact.encode(body.u8(condition.standing as u8).u8(condition.is_isolated.into()).i64(condition.lag_ms));
         let Served { partitions, bytes } = condition.served.unwrap_or_default();
         body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
+        if let Some(settings) = &contact.settings {
+            settings.encode(&mut body);
+            body.u8(condition.fitness as u8);
+        }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
 }

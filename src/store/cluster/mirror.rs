@@ -14,6 +14,7 @@ use super::directory::Directory;
 use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
 use super::manifest::Manifest;
+use super::members::Contact;
 use super::tails::Deletion;
 use super::unconfirmed::Unconfirmed;
 use super::view::is_segment;
@@ -227,6 +228,11 @@ impl Mirror {
         self.with_replica(Replica::leaders_incarnation)
     }
 
+    /// The highest leader epoch of any topic.
+    pub fn highest_epoch(&self) -> Result<i32, StoreError> {
+        Ok(self.with_replica(Replica::highest_epoch)?.unwrap_or(0))
+    }
+
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
     pub fn verify_cache(&self) -> Result<(), StoreError> {
         let nodes: Vec<_> =
@@ -264,6 +270,11 @@ impl Mirror {
     /// The node id and the writer of this process.
     pub fn member(&self) -> (i32, i64) {
         (self.setup.node, self.setup.writer)
+    }
+
+    /// `None` for a command.
+    pub fn contact(&self) -> Option<&Contact> {
+        self.setup.contact.as_ref()
     }
 
     pub fn limits(&self) -> Limits {

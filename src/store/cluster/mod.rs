@@ -12,7 +12,7 @@
 //! | `view` | The disk on which a follower opens a log |
 //! | `bulk` | Appends and compacted files that go to the bucket, past the database |
 //! | `witness` | Checking that the bucket is not an empty mount point or a stale copy |
-//! | `members` | What brokers tell each other |
+//! | `members`, `settings`, `differences` | What brokers tell each other, and where they disagree |
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
 //! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
@@ -29,6 +29,7 @@ mod bulk;
 mod cache;
 mod chain;
 mod checkpoint;
+pub mod differences;
 mod directory;
 mod disk;
 mod downloads;
@@ -47,6 +48,7 @@ mod reading;
 mod rescue;
 mod restore;
 mod rows;
+pub mod settings;
 mod signs;
 mod spans;
 mod tails;

@@ -3,7 +3,7 @@
 //! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
-//! leases, warming and formats. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
+//! leases, warming and formats, and `strictness.rs` mixed settings. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod answers;
 pub mod buckets;
@@ -17,6 +17,7 @@ mod process;
 pub mod reading;
 pub mod schedule;
 pub mod signs;
+mod strictness;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -207,7 +208,7 @@ impl Cluster {
     }
 
     fn membership(&self) -> Arc<Membership> {
-        Arc::new(Membership::new(self.timing.clone()))
+        Arc::new(Membership::new(self.timing.clone(), Arc::default()))
     }
 
     fn process(&mut self) -> Process {

@@ -43,6 +43,7 @@ pub fn run(seed: u64) -> usize {
     warming(seed);
     formats(seed);
     lingering(seed);
+    super::strictness::run(seed);
     leases(seed)
 }
 
@@ -108,7 +109,8 @@ impl World {
         let mut process = self.process(node, FORMAT);
         process.groups_per_read = self.cluster.borrow_mut().dice.pick(&[4, 6, usize::MAX]);
         let (follower, membership) = (Follower::start(&process.setup()).ok()?, self.cluster.borrow().membership());
-        let candidate = Candidate::new(follower, Arc::clone(&membership), LEASE_MS, Arc::clone(&self.metrics));
+        let candidate =
+            Candidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(&self.metrics));
         Some(Member { candidate, membership, process, paused_until_ms: 0 })
     }
 

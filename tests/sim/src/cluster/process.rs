@@ -14,6 +14,7 @@ use crate::store::cluster::backend::{
 };
 use crate::store::cluster::members::Contact;
 use crate::store::cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
+use crate::store::cluster::settings::Settings;
 use crate::store::cluster::{FORMAT, Limits, Setup, Timing, Writer};
 use crate::store::faults::Operation;
 use crate::store::mem_disk::MemDisk;
@@ -47,6 +48,7 @@ pub struct Process {
     pub(super) format: u8,
     /// A read returns at most this many groups, as if they were large.
     pub(super) groups_per_read: usize,
+    pub(super) settings: Option<Arc<Settings>>,
     number: i64,
     journal: MemJournal,
     objects: MemObjects,
@@ -75,7 +77,19 @@ impl Process {
     ) -> Self {
         let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
         let (cache, life, groups_per_read) = (MemDisk::default(), Arc::default(), usize::MAX);
-        Self { cache, node: 1, format: FORMAT, groups_per_read, number, journal, objects, timing, limits, life }
+        Self {
+            cache,
+            node: 1,
+            format: FORMAT,
+            groups_per_read,
+            settings: None,
+            number,
+            journal,
+            objects,
+            timing,
+            limits,
+            life,
+        }
     }
 
     pub(super) fn setup(&self) -> Setup {
@@ -91,7 +105,7 @@ impl Process {
             fresh_id: super::ID.to_owned(),
             limits: self.limits,
             format: self.format,
-            contact: Some(Contact { lease_ms: LEASE_MS, ..Contact::default() }),
+            contact: Some(Contact { lease_ms: LEASE_MS, settings: self.settings.clone(), ..Contact::default() }),
             has_download_threads: false,
         }
     }

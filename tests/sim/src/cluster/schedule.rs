@@ -120,7 +120,12 @@ impl World {
         while self.candidates.len() < 2 {
             let (follower, process) = self.cluster.start_follower().expect("a broker that starts");
             self.candidates.push((
-                Candidate::new(*follower, self.cluster.membership(), LEASE_MS, Arc::clone(&self.metrics)),
+                Candidate::new(
+                    *follower,
+                    self.cluster.membership(),
+                    Arc::new(self.config.clone()),
+                    Arc::clone(&self.metrics),
+                ),
                 process,
             ));
         }

@@ -1,0 +1,107 @@
+//! Chooses the settings that a broker publishes for the other members to compare: those that decide who may do what, and
+//! what is kept. Lists and names are published as digests.
+
+use ring::digest::{SHA256, digest};
+
+use crate::config::{ClientAuth, Config, Jwks, Listener, Mechanism, OAuth, Tls};
+use crate::engine::{SortedMap, SortedSet};
+use crate::store::cluster::settings::{Login, Settings, Strictness};
+
+pub(super) fn of(config: &Config) -> Settings {
+    let strictness = match (config.acl.enabled, config.acl.allow_everyone_if_no_acl_found) {
+        (false, _) => Strictness::Off,
+        (true, true) => Strictness::AllowsUnlisted,
+        (true, false) => Strictness::Strict,
+    };
+    let (mut values, mut logins) = (general_values(config), Vec::new());
+    for (name, listener) in config.listeners.iter() {
+        let own = logins_of(name.as_str(), listener, config);
+        values.insert(format!("listeners.{}", name.as_str()), listener_text(listener, &own));
+        logins.extend(own);
+    }
+    logins.extend(config.admin.tls.as_ref().and_then(|tls| by_certificate(Login::ADMIN_PORT, tls)));
+    Settings { strictness, transaction_version: config.transactions.version, values, logins }
+}
+
+fn general_values(config: &Config) -> SortedMap<String, String> {
+    let Config { acl, topics, transactions, .. } = config;
+    let values = [
+        ("acl.enabled", acl.enabled.to_string()),
+        ("acl.allow_everyone_if_no_acl_found", acl.allow_everyone_if_no_acl_found.to_string()),
+        ("acl.super_users", summary(acl.super_users.iter().cloned())),
+        ("acls", summary(config.acls.iter().map(ToString::to_string))),
+        ("users", summary(config.users.iter().map(|user| user.name.clone()))),
+        ("remove_undeclared", config.remove_undeclared.to_string()),
+        ("topics.allow_delete", topics.allow_delete.to_string()),
+        ("topics.cleanup_policy", format!("[{}]", topics.cleanup_policy)),
+        ("topics.retention_ms", topics.retention_ms.to_string()),
+        ("topics.retention_bytes", topics.retention_bytes.to_string()),
+        ("topics.delete_retention_ms", topics.delete_retention_ms.to_string()),
+        ("topics.min_compaction_lag_ms", topics.min_compaction_lag_ms.to_string()),
+        ("groups.offsets_retention_minutes", config.groups.offsets_retention_minutes.to_string()),
+        ("transactions.id_expiration_ms", transactions.id_expiration_ms.to_string()),
+        ("transactions.version", transactions.version.to_string()),
+        ("cluster.history_ms", config.cluster.history_ms.to_string()),
+        ("cluster.reads", format!("{:?}", config.cluster.reads).to_lowercase()),
+    ];
+    values.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+}
+
+fn logins_of(port: &str, listener: &Listener, config: &Config) -> Vec<Login> {
+    let needs_certificate = listener.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    let login = |credential: &str, terms: String| Login {
+        port: port.to_owned(),
+        credential: credential.to_owned(),
+        terms,
+        needs_certificate,
+    };
+    if listener.mechanisms.is_empty() {
+        let anonymous = (!needs_certificate).then(|| login(Login::ANONYMOUS, String::new()));
+        return anonymous.into_iter().chain(listener.tls.as_ref().and_then(|tls| by_certificate(port, tls))).collect();
+    }
+    // Passwords are stored in the cluster, so all members verify them alike.
+    let oauth = listener.oauth.as_ref().or(config.sasl.oauth.as_ref());
+    let terms = |mechanism| oauth.filter(|_| mechanism == Mechanism::OAuthBearer).map(token_terms).unwrap_or_default();
+    let mechanisms: SortedSet<Mechanism> = listener.mechanisms.iter().copied().collect();
+    mechanisms.into_iter().map(|mechanism| login(mechanism.as_str(), terms(mechanism))).collect()
+}
+
+fn by_certificate(port: &str, tls: &Tls) -> Option<Login> {
+    (tls.client_auth != ClientAuth::None).then(|| Login {
+        port: port.to_owned(),
+        credential: Login::CERTIFICATE.to_owned(),
+        terms: short_digest(&tls.principal_rules),
+        needs_certificate: true,
+    })
+}
+
+/// The path of a file says nothing about its keys, and may differ between machines.
+fn token_terms(OAuth { jwks, issuer, audience, subject_claim, .. }: &OAuth) -> String {
+    let keys = match jwks {
+        Jwks::Url(url) => url.as_str(),
+        Jwks::File(_) => "",
+    };
+    let audience: SortedSet<&String> = audience.iter().collect();
+    short_digest(&format!("{:?}", (keys, issuer, Vec::from_iter(audience), subject_claim)))
+}
+
+fn listener_text(listener: &Listener, logins: &[Login]) -> String {
+    let text = |Login { credential, terms, .. }: &Login| format!("{credential} {terms}").trim_end().to_owned();
+    let credentials: Vec<String> = logins.iter().map(text).collect();
+    let needs_both = logins.iter().any(|login| login.needs_certificate && login.credential != Login::CERTIFICATE);
+    let more = if needs_both { ", each with a certificate" } else { "" };
+    format!("{} ({}{more})", listener.protocol().as_str(), credentials.join(", "))
+}
+
+/// Describes a set without its items.
+fn summary(items: impl Iterator<Item = String>) -> String {
+    let items: Vec<String> = items.collect::<SortedSet<String>>().into_iter().collect();
+    match items.len() {
+        0 => "none".to_owned(),
+        count => format!("{count} with the digest {}", short_digest(&items.join("\n"))),
+    }
+}
+
+fn short_digest(text: &str) -> String {
+    digest(&SHA256, text.as_bytes()).as_ref().iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}

@@ -1,0 +1,141 @@
+//! Brokers that enforce ACLs with different strictness start, lead, pause and die, while the database has errors and is
+//! restored.
+//!
+//! - No broker leads that is less strict than the cluster has been, unless it has `cluster.relax_acls`.
+//! - The cluster becomes as strict as all its live members, and no stricter than one of them.
+
+use std::sync::Arc;
+
+use super::process::LEASE_MS;
+use super::{Cluster, KILLED, Rates};
+use crate::config::Config;
+use crate::engine::Now;
+use crate::metrics::Metrics;
+use crate::runtime::cluster::{Candidacy, Candidate, Leadership, Membership, Settings, Strictness};
+use crate::store::StoreError;
+use crate::store::cluster::backend::MEMBER_MS;
+use crate::store::cluster::{Checkpoint, Follower};
+
+const TICK_MS: i64 = 250;
+const LEVELS: [Strictness; 4] = [Strictness::Off, Strictness::AllowsUnlisted, Strictness::Strict, Strictness::Strict];
+
+enum Role {
+    Down,
+    Follows(Box<Candidate>, Arc<Membership>, Arc<Config>),
+    Leads(Leadership),
+}
+
+struct World {
+    cluster: Cluster,
+    metrics: Arc<Metrics>,
+    now: Now,
+    /// How strict the cluster is according to what the database has confirmed.
+    confirmed: Strictness,
+}
+
+pub(super) fn run(seed: u64) {
+    let cluster = Cluster::new(seed, Rates { database_faults: 40, ..Rates::default() });
+    let metrics = Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap());
+    let mut world = World { cluster, metrics, now: Now::default(), confirmed: Strictness::Off };
+    let mut roles = [Role::Down, Role::Down, Role::Down];
+    for _ in 0..400 {
+        world.cluster.inject_faults();
+        roles = world.tick(roles, None);
+        if world.cluster.dice.once_in(150) {
+            roles = world.restore(roles);
+        }
+    }
+
+    // Once only strict brokers run, the cluster is strict.
+    world.cluster.calm();
+    roles = world.restore(roles);
+    for _ in 0..(2 * MEMBER_MS + 4 * LEASE_MS) / TICK_MS {
+        roles = world.tick(roles, Some(Strictness::Strict));
+    }
+    assert_eq!(world.confirmed, Strictness::Strict, "the cluster does not become as strict as its members");
+}
+
+impl World {
+    /// With `only`, no broker dies, and all that start are so strict.
+    fn tick(&mut self, roles: [Role; 3], only: Option<Strictness>) -> [Role; 3] {
+        self.now = Now { mono_ms: self.now.mono_ms + TICK_MS, wall_ms: self.now.wall_ms + TICK_MS };
+        self.cluster.set_time(self.now);
+        let mut node = 0;
+        roles.map(|role| {
+            node += 1;
+            let dies = only.is_none() && self.cluster.dice.once_in(20);
+            match role {
+                Role::Down if only.is_some() || self.cluster.dice.once_in(8) => self.start(node, only),
+                Role::Down => Role::Down,
+                Role::Follows(..) if dies => Role::Down,
+                Role::Follows(candidate, membership, config) => self.follow(candidate, membership, config),
+                Role::Leads(leadership) => self.lead(leadership, dies),
+            }
+        })
+    }
+
+    fn start(&mut self, node: i32, only: Option<Strictness>) -> Role {
+        let strictness = only.unwrap_or_else(|| self.cluster.dice.pick(&LEVELS));
+        let (settings, mut process) =
+            (Arc::new(Settings { strictness, ..Settings::default() }), self.cluster.process());
+        process.node = node;
+        process.settings = Some(Arc::clone(&settings));
+        let Ok(follower) = Follower::start(&process.setup()) else { return Role::Down };
+        let mut config = Config::builtin();
+        config.cluster.relax_acls = self.cluster.dice.once_in(5);
+        let (membership, config) = (Arc::new(Membership::new(self.cluster.timing.clone(), settings)), Arc::new(config));
+        let candidate =
+            Candidate::new(follower, Arc::clone(&membership), Arc::clone(&config), Arc::clone(&self.metrics));
+        Role::Follows(candidate, membership, config)
+    }
+
+    fn follow(&mut self, candidate: Box<Candidate>, membership: Arc<Membership>, config: Arc<Config>) -> Role {
+        match candidate.step(self.now) {
+            Ok(Candidacy::Follows(candidate, _)) => Role::Follows(candidate, membership, config),
+            Ok(Candidacy::Leads(writer)) => {
+                let own = membership.settings().strictness;
+                assert!(own >= self.confirmed || config.cluster.relax_acls, "{own:?} leads after {:?}", self.confirmed);
+                // Its first group lowers the cluster, and may be stored although its answer is lost.
+                self.confirmed = self.confirmed.min(own);
+                Role::Leads(Leadership::new(writer, membership, &config.cluster))
+            }
+            Err(StoreError::Broken(_)) => Role::Down,
+            Err(error) => panic!("a follower fails: {error}"),
+        }
+    }
+
+    /// A leader dies right after a confirmed group, which no later one shows to be confirmed.
+    fn lead(&mut self, leadership: Leadership, dies: bool) -> Role {
+        let mirror = Arc::clone(leadership.writer.mirror());
+        let before = mirror.strictness();
+        if leadership.announce(&self.metrics).and_then(|()| leadership.writer.confirm()).is_err() {
+            return Role::Down;
+        }
+        self.confirmed = mirror.strictness();
+        let has_risen = self.confirmed > before;
+        for member in leadership.membership.view().members.iter().filter(|_| has_risen) {
+            assert!(member.settings().unwrap().strictness >= self.confirmed, "node {} is shut out", member.node);
+        }
+        if dies || has_risen && self.confirmed < Strictness::Strict {
+            leadership.writer.end(KILLED);
+            return Role::Down;
+        }
+        Role::Leads(leadership)
+    }
+
+    /// Stops all brokers, and restores the cluster if its leader can take a checkpoint first.
+    fn restore(&mut self, roles: [Role; 3]) -> [Role; 3] {
+        for role in roles {
+            let Role::Leads(Leadership { writer, .. }) = role else { continue };
+            let taken = Checkpoint::begin(&writer).and_then(|mut checkpoint| {
+                while checkpoint.step(&writer)?.is_none() {}
+                Ok(())
+            });
+            writer.end(KILLED);
+            if taken.is_ok() {
+                self.cluster.restore(None);
+            }
+        }
+        [Role::Down, Role::Down, Role::Down]
+    }
+}
