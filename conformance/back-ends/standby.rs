@@ -33,6 +33,53 @@ pub(crate) fn all() {
     });
     check("a stalled commit is given up, and not canceled", || stalled_commit(&mut servers, &mut *both.journal()));
     check("a promoted standby has every confirmed group", || fail_over(&mut servers, &mut *both.journal()));
+    check("an old primary that runs on is left by every connection", old_primary_runs_on);
+    check("an old primary that comes back is passed over", old_primary_returns);
+    check("a take-over does not happen on a server that the journal has left", claim_on_old_primary);
+}
+
+fn connection(servers: &Postgres) -> Box<dyn SharedJournal> {
+    Database::new(&servers.url(), None).unwrap().journal()
+}
+
+fn old_primary_runs_on() {
+    let mut servers = Postgres::start(Standby::Synchronous);
+    let leader = Database::new(&servers.url(), None).unwrap();
+    let (mut appends, mut control, mut follower) = (leader.journal(), leader.journal(), connection(&servers));
+    reset(&mut *appends);
+    assert_eq!((control.contains(START), follower.contains(START)), (Ok(true), Ok(true)));
+    servers.standby().promote();
+    assert_says(appends.append(START, &successor(START, 1, 0)), &["did not answer"]);
+    let last = append(&mut *appends, START, 0);
+    assert_says(control.contains(last), &["replaced by another server"]);
+    assert_eq!((control.contains(last), connection(&servers).contains(last)), (Ok(true), Ok(true)));
+    assert_says(follower.announce(None, false), &["replaced by another server"]);
+    assert_eq!(follower.contains(last), Ok(true));
+}
+
+fn old_primary_returns() {
+    let mut servers = Postgres::start(Standby::Synchronous);
+    reset(&mut *connection(&servers));
+    servers.fail_over();
+    let last = append(&mut *connection(&servers), START, 0);
+    servers.primary.start();
+    for standbys in ["*", ""] {
+        servers.primary.set("synchronous_standby_names", standbys);
+        assert_eq!(connection(&servers).bounds().unwrap().last, last);
+        assert_eq!(Database::new(&servers.url(), None).unwrap().inspect().unwrap().host, servers.standby().host());
+    }
+}
+
+fn claim_on_old_primary() {
+    let mut servers = Postgres::start(Standby::Synchronous);
+    let mut follower = connection(&servers);
+    reset(&mut *follower);
+    servers.standby().promote();
+    servers.primary.set("synchronous_standby_names", "");
+    append(&mut *Database::new(&Postgres::url_of(&servers.standby().host()), None).unwrap().journal(), START, 0);
+    let claim = successor(START, START.writer + 7, 0);
+    assert_says(follower.append(START, &claim), &["replaced by another server"]);
+    assert_eq!(follower.append(START, &claim), Ok(false));
 }
 
 fn facts(servers: &mut Postgres) {

@@ -1,13 +1,14 @@
-//! Finds the primary among the hosts, and connects again after every failure.
+//! Opens a connection, and connects again after every failure. `primary.rs` chooses the server.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream, lookup_host};
 use tokio::runtime::{Builder, Runtime};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_postgres::config::{SslMode, SslNegotiation};
 use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
 use tokio_postgres::{Config, NoTls};
@@ -15,40 +16,71 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::address::{Address, Host, TlsMode};
 use super::failure::Failure;
+use super::primary::{self, Chosen, Wanted};
 use super::session::{Connection, PATIENCE, Server, Session, Socket, Watched};
 use super::sql::{OLDEST_SERVER, SET_UP};
-use crate::store::cluster::backend::{Outage, Unavailable};
+use crate::store::cluster::backend::Unavailable;
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
-/// Which servers a connection accepts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
-    Writable,
-    PreferablyWritable,
-}
+/// The least time between two checks whether the connected server can still commit.
+const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Connector {
     address: Arc<Address>,
-    /// The index of the connected host, or of the one to try first.
-    host: usize,
+    chosen: Arc<Chosen>,
     connection: Option<Connection>,
+    /// When the server was last checked, or connected to.
+    checked_at: Option<Instant>,
     runtime: Option<Runtime>,
 }
 
 impl Connector {
-    pub(super) fn new(address: Arc<Address>) -> Self {
-        Self { address, host: 0, connection: None, runtime: None }
+    pub(super) fn new(address: Arc<Address>, chosen: Arc<Chosen>) -> Self {
+        Self { address, chosen, connection: None, checked_at: None, runtime: None }
     }
 
-    /// Runs `work` on the calling thread. Any failure closes the connection.
+    /// Runs `work` on the calling thread. Any failure closes the connection. A change of the server is a failure too,
+    /// because only then does the caller find out what the new one has.
     pub(super) fn call<T>(
         &mut self,
         wanted: Wanted,
         work: impl AsyncFnOnce(&mut Session) -> Result<T, Failure>,
     ) -> Result<T, Unavailable> {
+        if self.connection.as_ref().is_some_and(|connection| !self.chosen.is(&connection.session.server)) {
+            return Err(self.give_up(&Failure::LeftBehind));
+        }
         let (runtime, connection) = self.connected(wanted)?;
         runtime.block_on(connection.run(work)).map_err(|failure| self.give_up(&failure))
+    }
+
+    /// Looks for a better server if the connected one completes no commit. A connection that only reads, or whose commits
+    /// do not wait, would never notice that.
+    pub(super) fn check_server(&mut self) -> Result<(), Unavailable> {
+        if self.checked_at.is_none_or(|at| at.elapsed() < CHECK_PAUSE) {
+            return Ok(());
+        }
+        if self.call(Wanted::Writable, primary::is_stalled)? {
+            self.choose_again();
+        }
+        self.checked_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Call this before a take-over. The journal may only look silent, because it goes on on another of the hosts.
+    pub(super) fn compare_hosts(&mut self) {
+        if self.address.hosts.len() > 1 {
+            self.choose_again();
+        }
+    }
+
+    /// If another server is better, the next call of every connection fails.
+    fn choose_again(&self) {
+        let (Some(runtime), Some(_)) = (&self.runtime, &self.connection) else { return };
+        match runtime.block_on(Box::pin(primary::find(&self.address, Wanted::Writable))) {
+            Ok(found) => self.chosen.set(&found.session.server),
+            Err(why) => tracing::debug!(%why, "the connection stays with its server"),
+        }
     }
 
     fn connected(&mut self, wanted: Wanted) -> Result<(&Runtime, &mut Connection), Unavailable> {
@@ -58,14 +90,18 @@ impl Connector {
         };
         let connection = match &mut self.connection {
             Some(connection) => connection,
-            none => none.insert(runtime.block_on(Box::pin(find(&self.address, &mut self.host, wanted)))?),
+            none => {
+                let found = runtime.block_on(Box::pin(primary::find(&self.address, wanted)))?;
+                self.chosen.set(&found.session.server);
+                self.checked_at = Some(Instant::now());
+                none.insert(found)
+            }
         };
         Ok((runtime, connection))
     }
 
     fn give_up(&mut self, failure: &Failure) -> Unavailable {
         let host = self.connection.take().map(|connection| connection.session.server.host).unwrap_or_default();
-        self.host = (self.host + 1) % self.address.hosts.len();
         Unavailable {
             why: format!("the database at {host} {}", failure.predicate(self.address.name())),
             outage: failure.outage(),
@@ -88,33 +124,8 @@ fn new_runtime() -> Result<Runtime, Unavailable> {
     runtime.map_err(|error| Unavailable::lasting(format!("a connection to the database cannot be set up: {error}")))
 }
 
-/// Tries each host once, beginning with `first`, which it sets to the one that it has chosen.
-async fn find(address: &Address, first: &mut usize, wanted: Wanted) -> Result<Connection, Unavailable> {
-    let (mut causes, mut second_best) = (Vec::new(), None);
-    // One host that may come back is enough.
-    let mut outage = Outage::Lasting;
-    for (index, host) in address.hosts.iter().enumerate().cycle().skip(*first).take(address.hosts.len()) {
-        let failure = match open(address, host).await {
-            Err(failure) => failure,
-            Ok(mut connection) => match connection.run(set_up).await {
-                Ok(()) => {
-                    *first = index;
-                    return Ok(connection);
-                }
-                Err(failure @ (Failure::Standby | Failure::ReadOnly)) if wanted == Wanted::PreferablyWritable => {
-                    second_best.get_or_insert(connection);
-                    failure
-                }
-                Err(failure) => failure,
-            },
-        };
-        outage = outage.min(failure.outage());
-        causes.push(format!("at {host} {}", failure.predicate(address.name())));
-    }
-    second_best.ok_or_else(|| Unavailable { why: format!("the database {}", causes.join("; the one ")), outage })
-}
-
-async fn set_up(session: &mut Session) -> Result<(), Failure> {
+/// Fails unless the server is a writable primary.
+pub(super) async fn set_up(session: &mut Session) -> Result<(), Failure> {
     let version = &session.server.version;
     let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
     if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {
@@ -122,6 +133,7 @@ async fn set_up(session: &mut Session) -> Result<(), Failure> {
     }
     // A server may warn at the start of every connection, which says nothing about commits.
     let row = session.message(SET_UP).await?.ok_or(Failure::NotPostgres)?;
+    session.server.started = row.try_get(2)?.unwrap_or_default().to_owned();
     match (row.try_get(0)?, row.try_get(1)?) {
         (Some("f"), Some("f")) => session.identity().await.map(drop),
         (Some("f"), _) => Err(Failure::ReadOnly),
@@ -129,7 +141,7 @@ async fn set_up(session: &mut Session) -> Result<(), Failure> {
     }
 }
 
-async fn open(address: &Address, host: &Host) -> Result<Connection, Failure> {
+pub(super) async fn open(address: &Address, host: &Host) -> Result<Connection, Failure> {
     let socket = Watched { socket: dial(host).await?, has_moved: Arc::default() };
     timeout(PATIENCE, negotiate(address, host, socket)).await.map_err(|_| Failure::Silent)?
 }
@@ -186,7 +198,7 @@ where
     let (client, mut connection) = login.connect_raw(socket, tls).await?;
     let version = connection.parameter("server_version").and_then(|text| text.split(' ').next()).unwrap_or_default();
     let uses_tls = login.get_ssl_mode() == SslMode::Require;
-    let server = Server { host: host.to_string(), version: version.to_owned(), uses_tls };
+    let server = Server { host: host.to_string(), version: version.to_owned(), uses_tls, started: String::new() };
     let session = Session { client, server, prepared: Vec::new(), has_notice: Arc::new(AtomicBool::new(false)) };
     Ok(Connection { session, poll_message: Box::new(move |cx| connection.poll_message(cx)), has_moved })
 }

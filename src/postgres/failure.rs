@@ -27,6 +27,8 @@ pub(super) enum Failure {
     NoCluster,
     /// The server warned during a commit, as it does when its wait for the standby is canceled.
     Unconfirmed,
+    /// This process has found the journal on another server.
+    LeftBehind,
 }
 
 const NO_CLUSTER: &str = "holds no cluster";
@@ -52,7 +54,7 @@ impl Failure {
             Self::Library(error) => outage_of_library(error),
             Self::Socket(error) => outage_of_socket(error),
             // During a fail-over, no server is a writable primary.
-            Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly => Outage::Unreachable,
+            Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly | Self::LeftBehind => Outage::Unreachable,
             Self::Unconfirmed => Outage::Busy,
             Self::NotPostgres
             | Self::NoTls
@@ -83,6 +85,7 @@ impl Failure {
             Self::UnknownSchema(version) => format!(
                 "has version {version} of the schema oncelog, but this release knows only version {SCHEMA_VERSION}"
             ),
+            Self::LeftBehind => "has been restarted, or replaced by another server".to_owned(),
             Self::NoCluster => NO_CLUSTER.to_owned(),
             Self::Unconfirmed => "warned during a commit, which its standby may therefore lack".to_owned(),
         }

@@ -9,8 +9,9 @@ use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
-use super::connect::{Connector, Wanted};
+use super::connect::Connector;
 use super::failure::Failure;
+use super::primary::Wanted;
 use super::session::Session;
 use super::sql::{self, Existing, Query, Table};
 use crate::store::cluster::backend::{Bounds, Identity, Member, Position, Roster, Row, SharedJournal, Unavailable};
@@ -59,6 +60,9 @@ impl SharedJournal for Journal {
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
         debug_assert_eq!(row.at.number, after.number + 1, "the database numbers a group after its predecessor");
+        if row.at.writer != after.writer {
+            self.0.compare_hosts();
+        }
         self.call(async |session| {
             let (query, body) = (Query::Append(Table::of_lap(after.lap)), Unlogged(&row.body));
             Ok(session.commit(query, &[&after.number, &after.writer, &row.at.writer, &row.at.lap, &body]).await? == 1)
@@ -104,6 +108,7 @@ impl SharedJournal for Journal {
     }
 
     fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+        self.0.check_server()?;
         self.call(async |session| {
             if let Some(me) = me {
                 session.commit(Query::Renew, &[&me.node, &me.writer, &Unlogged(&me.body), &leads]).await?;

@@ -6,6 +6,7 @@ mod address;
 mod connect;
 mod failure;
 mod journal;
+mod primary;
 mod session;
 mod sql;
 
@@ -14,15 +15,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use address::Address;
-use connect::{Connector, Wanted};
+use connect::Connector;
 use journal::Journal;
+use primary::{Chosen, Wanted};
 use sql::Query;
 
 use crate::store::cluster::backend::{SharedJournal, Unavailable};
 
 /// Where the database is, and how to sign in. It holds no connection.
 #[derive(Clone)]
-pub struct Database(Arc<Address>);
+pub struct Database {
+    address: Arc<Address>,
+    chosen: Arc<Chosen>,
+}
 
 /// What a server says about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,23 +57,23 @@ impl Database {
     /// offers none, and fails like `require` on a certificate that it cannot verify. It is the default, unless there is a
     /// `ca_file`, which makes `require` the default.
     pub fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, String> {
-        Address::parse(url, ca_file).map(|address| Self(Arc::new(address)))
+        Address::parse(url, ca_file).map(|address| Self { address: Arc::new(address), chosen: Arc::default() })
     }
 
     /// Returns a connection of its own, which connects at its first call. Async code may create and drop it, but not call it.
     pub fn journal(&self) -> Box<dyn SharedJournal> {
-        Box::new(Journal::new(Connector::new(Arc::clone(&self.0))))
+        Box::new(Journal::new(Connector::new(Arc::clone(&self.address), Arc::clone(&self.chosen))))
     }
 
     /// Returns the hosts and the database's name, as in `a:5432,b:5432/oncelog`.
     pub fn describe(&self) -> String {
-        let hosts: Vec<String> = self.0.hosts.iter().map(ToString::to_string).collect();
-        format!("{}/{}", hosts.join(","), self.0.name())
+        let hosts: Vec<String> = self.address.hosts.iter().map(ToString::to_string).collect();
+        format!("{}/{}", hosts.join(","), self.address.name())
     }
 
     /// Asks the server that the journal would use, or else one that is a standby or read-only. It blocks.
     pub fn inspect(&self) -> Result<ServerFacts, Unavailable> {
-        Connector::new(Arc::clone(&self.0)).call(Wanted::PreferablyWritable, async |session| {
+        Connector::new(Arc::clone(&self.address), Arc::default()).call(Wanted::PreferablyWritable, async |session| {
             let row = session.one(Query::Facts, &[]).await?;
             Ok(ServerFacts {
                 host: session.server.host.clone(),

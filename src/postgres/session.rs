@@ -44,6 +44,8 @@ pub(super) struct Server {
     pub(super) host: String,
     pub(super) version: String,
     pub(super) uses_tls: bool,
+    /// The time of its start, which tells servers apart even behind one name.
+    pub(super) started: String,
 }
 
 impl Connection {

@@ -13,7 +13,8 @@ const READ_ROWS: usize = 8_192;
 /// The advisory lock of brokers that create the schema: "oncelog" in ASCII.
 const CREATION_LOCK: i64 = 0x6f_6e63_656c_6f67;
 
-/// Overrides the defaults of the server and of the role, and returns whether the server is a standby, and is read-only.
+/// Overrides the defaults of the server and of the role, and returns whether the server is a standby, whether it is
+/// read-only, and when it has started.
 ///
 /// Tables that are truncated often have no statistics, so the planner must be told to use their indexes. The TCP settings
 /// make the server release the locks of a broker that has vanished. `transaction_timeout` exists from version 17 on.
@@ -25,6 +26,7 @@ pub(super) const SET_UP: &str = "
     SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 2; SET tcp_keepalives_count = 5;
     SET tcp_user_timeout = '20s';
     SELECT pg_is_in_recovery(), current_setting('transaction_read_only')::bool,
+        extract(epoch FROM pg_postmaster_start_time()),
         CASE WHEN current_setting('transaction_timeout', true) <> '0' THEN set_config('transaction_timeout', '0', false) END";
 
 /// One of the journal's three tables.
@@ -69,12 +71,20 @@ pub(super) enum Query {
     LeaveTrace,
     Halt,
     Facts,
+    Stalled,
+    Timeline,
 }
 
 impl Query {
     pub(super) fn parameters(self) -> &'static [Type] {
         match self {
-            Self::HasSchema | Self::Identity | Self::Bounds | Self::Roster | Self::Facts => &[],
+            Self::HasSchema
+            | Self::Identity
+            | Self::Bounds
+            | Self::Roster
+            | Self::Facts
+            | Self::Stalled
+            | Self::Timeline => &[],
             Self::Append(_) => &[Type::INT8, Type::INT8, Type::INT8, Type::INT8, Type::BYTEA],
             Self::Read(_) => &[Type::INT8],
             Self::Contains => &[Type::INT8, Type::INT8],
@@ -124,12 +134,23 @@ impl Query {
             // This writes even if there is a reason already, so that it waits until the standby has that one.
             Self::Halt => "UPDATE oncelog.cluster SET halted = coalesce(halted, $1)".to_owned(),
             Self::Facts => FACTS.to_owned(),
+            Self::Stalled => STALLED.to_owned(),
+            Self::Timeline => TIMELINE.to_owned(),
         }
     }
 }
 
 /// Nothing depends on the change, so it waits neither for the disk nor for the standby.
 const UNAWAITED: &str = "RETURNING set_config('synchronous_commit', 'off', true)";
+
+/// Whether commits wait for a standby that is not there. Every role sees that a standby is connected, and the waits of its
+/// own sessions.
+const STALLED: &str = "
+    SELECT current_setting('synchronous_standby_names') <> '' AND (NOT EXISTS (SELECT FROM pg_stat_replication)
+        OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s'))";
+
+/// The name of a WAL file begins with the timeline. The control file shows a new one only after a checkpoint.
+const TIMELINE: &str = "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";
 
 const FACTS: &str = "
     SELECT NOT pg_is_in_recovery(), current_setting('transaction_read_only')::bool,

@@ -95,7 +95,16 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     if identity.halted.as_deref() == Some(DRAFT) {
         return refused(halted_advice(DRAFT));
     }
+    // The sign is read first, so it is never ahead of a journal that goes on.
+    let sign = Bucket::new(Arc::clone(&setup.objects), &identity.id).last_sign()?;
     let (wall_ms, last) = (setup.timing.now().wall_ms, journal.bounds()?.last.number);
+    if let Some(sign) = sign.filter(|sign| sign.at.number > last && identity.halted.is_none()) {
+        return refused(format!(
+            "the database ends with group {last}, but node {} has confirmed group {}. After a fail-over, check that \
+             cluster.database leads to the new primary; or choose a checkpoint with --at",
+            sign.node, sign.at.number
+        ));
+    }
     let mut follower = Follower::start(setup)?;
     while follower.last_read().number < last {
         progress(Progress::Stage(&format!("reading the journal: {} groups left", last - follower.last_read().number)));

@@ -77,8 +77,8 @@ impl Follower {
                 None => WRONG_BUCKET.to_owned(),
                 Some(at) if at.number < first.number => format!("{STALE_BUCKET}: bring the real one back"),
                 Some(at) => format!(
-                    "the database lacks the bucket's newest checkpoint ({}). If it was lost or restored from a backup, run \
-                     `oncelog cluster restore`",
+                    "the database lacks the bucket's newest checkpoint ({}). After a fail-over, check that cluster.database \
+                     leads to the new primary. If it was lost or restored from a backup, run `oncelog cluster restore`",
                     at.number
                 ),
             }));
