@@ -128,12 +128,16 @@ pub fn answer(call: &Call, config: &Config, rules: &ClientRules, leaders_version
     answered.unwrap_or_else(|close| Some(close.into()))
 }
 
-/// Returns what a request gets instead of a closed connection when no leader answers it. Only FindCoordinator has such an
+/// Returns what a request gets instead of a closed connection when no leader answers it. FindCoordinator needs such an
 /// answer, because aiokafka gives up for good if that request's connection closes.
 pub fn answer_without_leader(call: &Call) -> Option<Handled> {
-    let refused = (call.api == Api::FindCoordinator)
-        .then(|| refused_without_broker(call, call.code(Refusal::CoordinatorNotAvailable)))?;
-    refused.unwrap_or_else(|close| Some(close.into()))
+    let has_answer = call.api == Api::FindCoordinator || route(call.api) == Route::Empty;
+    has_answer.then(|| refuse(call, Refusal::CoordinatorNotAvailable))?
+}
+
+/// Answers a request that has one error code for the whole.
+pub fn refuse(call: &Call, refusal: Refusal) -> Option<Handled> {
+    refused_without_broker(call, call.code(refusal)).unwrap_or_else(|close| Some(close.into()))
 }
 
 /// A request within a session may list few of its partitions, so the client must first send a full one.

@@ -180,9 +180,15 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
-    /// In cluster mode, why the broker's credentials may be out of date. No client is logged in then.
+    /// In cluster mode, why the broker's credentials may be out of date.
     fn outage(&self) -> Option<String> {
         None
+    }
+
+    /// Whether it is a leader that has lost its database, and only tells clients to look for another. It logs them in for
+    /// that. If its credentials are out of date, another broker has led, and this process serves nothing again.
+    fn only_redirects(&self) -> bool {
+        false
     }
 
     /// No further request of this connection follows.

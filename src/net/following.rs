@@ -16,7 +16,7 @@ use crate::api::Call;
 use crate::api::routing::{self, Route};
 use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
 use crate::config::Config;
-use crate::engine::SortedMap;
+use crate::engine::{Refusal, SortedMap};
 use crate::metrics::{FollowerResult, Metrics};
 use crate::runtime::cluster::{Description, Lead, Membership, RESIGNING};
 use crate::runtime::response_memory::{Lane, ResponseMemory};
@@ -131,6 +131,10 @@ impl Service for Following {
         self.0.handlers.get().map_or_else(|| self.0.membership().outage(), |handlers| handlers.outage())
     }
 
+    fn only_redirects(&self) -> bool {
+        self.0.is_cut_off()
+    }
+
     fn closed(&self, peer: &Peer) {
         self.0.idle.lock().remove(&peer.connection);
     }
@@ -156,7 +160,12 @@ impl Shared {
     }
 
     fn leading(&self) -> Option<&Arc<dyn Service>> {
-        self.handlers.get().filter(|_| !self.membership().is_resigning())
+        self.handlers.get().filter(|handlers| handlers.outage().is_none())
+    }
+
+    /// Whether this broker has led, and has lost its database.
+    fn is_cut_off(&self) -> bool {
+        !self.membership().is_resigning() && self.handlers.get().is_some_and(|handlers| handlers.outage().is_some())
     }
 
     fn serves_records(&self, peer: &Arc<Peer>, request: &Incoming) -> bool {
@@ -179,9 +188,10 @@ impl Shared {
     }
 
     async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
-        let served = match self.membership().is_resigning() {
-            true => self.send_away(&peer, request.clone()).await,
-            false => self.try_serve(&peer, request.clone()).await,
+        let served = match self.handlers.get().and_then(|handlers| handlers.outage()) {
+            _ if self.membership().is_resigning() => self.send_away(&peer, request.clone()).await,
+            Some(why) => self.redirect(&peer, request.clone()).ok_or(why),
+            None => self.try_serve(&peer, request.clone()).await,
         };
         served.unwrap_or_else(|why| {
             self.metrics.follower_request(FollowerResult::Failed);
@@ -189,11 +199,21 @@ impl Shared {
         })
     }
 
+    /// Answers for a leader that cannot serve. Clients look for another coordinator after an error code, but some only
+    /// try again when a connection closes.
+    fn redirect(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
+        match routing::route(request.api) {
+            Route::Empty => routing::refuse(&Call::new(peer, request), Refusal::NotCoordinator),
+            Route::Local | Route::NotLeader | Route::NotCoordinator | Route::Forward | Route::Lookup => {
+                self.answer(peer, request)
+            }
+        }
+    }
+
     /// Serves for a leader that resigns. It follows its successor for a moment, because an error doubles a client's backoff,
     /// and some clients give up if a connection closes.
     async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        let is_answered = routing::route(request.api) != Route::Empty;
-        if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
+        if let Some(handled) = self.redirect(peer, request.clone()) {
             return Ok(handled);
         }
         let passed_on = async {
@@ -210,9 +230,11 @@ impl Shared {
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let route = routing::route(request.api);
         self.membership().outage().map_or(Ok(()), Err)?;
-        // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole.
+        // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole,
+        // which its tunnel shows, if its release has one.
+        let lacks_tunnel = || self.membership().view().leader().is_some_and(|leader| leader.contact.is_none());
         let is_answered = match self.membership().lead() {
-            Lead::Other(_) => true,
+            Lead::Other(_) => route != Route::Empty || lacks_tunnel(),
             Lead::Vacant => route != Route::Empty,
             Lead::Recovering | Lead::Own => route == Route::Local,
         };
@@ -225,6 +247,7 @@ impl Shared {
     /// Holds a request until a leader is reached, which may be this broker by then.
     async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        let first_lead = self.membership().lead();
         loop {
             let reached = peer.state.presence.look_after(self.tunnel_of(peer, deadline)).await?;
             let tunnel = match (reached, self.handlers.get()) {
@@ -234,9 +257,18 @@ impl Shared {
                 (Reached::Leader(tunnel), _) => tunnel,
             };
             let lead = tunnel.lead;
-            if !matches!(route, Route::Forward | Route::Lookup)
-                && let Some(handled) = self.answer(peer, request.clone())
-            {
+            let own_answer = match route {
+                Route::Forward | Route::Lookup => None,
+                // The client may have asked the new leader while that still followed.
+                Route::Empty if lead != first_lead => {
+                    routing::refuse(&Call::new(peer, request.clone()), Refusal::CoordinatorLoadInProgress)
+                }
+                Route::Local | Route::Empty | Route::NotLeader | Route::NotCoordinator => {
+                    self.answer(peer, request.clone())
+                }
+            };
+            if let Some(handled) = own_answer {
+                self.idle.lock().insert(peer.connection, (tunnel, Instant::now()));
                 return Ok(handled);
             }
             if !self.membership().is_login_valid_at(lead, peer.listener.as_str(), peer.credential()) {

@@ -30,6 +30,11 @@ struct Login<'a, S> {
 
 /// Call this before each message of a login. The connection is closed without an error, which clients would take as final.
 pub(super) fn check_outage(net: &Network) -> Result<(), CloseReason> {
+    if net.service.only_redirects() { Ok(()) } else { check_credentials(net) }
+}
+
+/// Call this before a client is told that its login has failed.
+pub(super) fn check_credentials(net: &Network) -> Result<(), CloseReason> {
     net.service.outage().map_or(Ok(()), |why| Err(CloseReason::Refused(why.into())))
 }
 
@@ -81,6 +86,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         } else {
             session.respond(request).await?
         };
+        if denial.is_some() {
+            check_credentials(self.net)?;
+        }
         self.net.observer.responded(api, since.elapsed(), body.len());
         self.is_raw = api == Api::SaslHandshake && version == 0;
         let sent = self.respond(api, version, correlation_id, &body).await;

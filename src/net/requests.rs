@@ -125,6 +125,9 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                     let Incoming { api, version, correlation_id, .. } = request;
                     super::login::check_outage(net)?;
                     let (body, denial) = Box::pin(session.respond(request)).await?;
+                    if denial.is_some() {
+                        super::login::check_credentials(net)?;
+                    }
                     (FrameAction::Respond { api, version, correlation_id, body }, denial)
                 }
                 (action, _) => (action, None),

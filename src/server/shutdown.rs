@@ -57,7 +57,13 @@ impl Running {
         drop(timeout(leader.leadership.lease() / 2, self.drained()).await);
         self.threads.router.abandon();
         let has_resigned = leader.resign().await;
-        drop(tokio::join!(timeout(REDIRECTING, leader.follow_successor()), sleep(REDIRECTING)));
+        // A leader that could not resign may have logged clients in with credentials that are out of date.
+        let following = async {
+            if has_resigned {
+                leader.follow_successor().await;
+            }
+        };
+        drop(tokio::join!(timeout(REDIRECTING, following), sleep(REDIRECTING)));
         leader.leadership.membership.leave();
         sleep(LAST_ANSWERS).await;
         self.crash().await;

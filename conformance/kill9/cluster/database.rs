@@ -14,8 +14,9 @@ use crate::child::now;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
-use crate::raw::data::{fetch_request, produce_request};
+use crate::raw::data::produce_request;
 
+const NOT_LEADER: i16 = 6;
 const CUT_OFF: &str = "cut off from the database";
 
 /// Sends a record, and returns whether the connection is closed without an answer, well before a client's timeout.
@@ -39,13 +40,13 @@ impl Busy {
         Self { load, open, client: Client::connect(cluster.nodes[0].process.address()) }
     }
 
-    /// The first broker must say why it is not ready, and close its connections.
+    /// The first broker must say why it is not ready, close its connections, and send new clients away.
     #[track_caller]
     fn expect_outage(&mut self, cluster: &mut Cluster<'_>, reason: &str) {
         cluster.nodes[0].await_unready(CUT_OFF);
         assert!(is_sent_away(&mut self.client), "an old connection is kept");
         let mut client = Client::connect(cluster.nodes[0].process.address());
-        assert!(client.try_call(12, &fetch_request(PAIRS, 0, 0, ReadCommitted)).is_err(), "a Fetch is answered");
+        assert_eq!(client.fetch(PAIRS, 0, 0, ReadCommitted).code, NOT_LEADER);
         cluster.nodes[0].await_unready(reason);
         wait("a metric that shows it", || cluster.nodes[0].metric("leader") == 0.0);
     }

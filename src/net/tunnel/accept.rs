@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
@@ -85,6 +85,12 @@ impl TunnelPort {
         timeout(ROSTER_TIMEOUT, membership.view_when(lists)).await.is_ok()
     }
 
+    /// A member's row expires when it, or this leader, loses the database. It gets no tunnel then, but is no stranger.
+    fn may_be_member(&self, certificate: &Fingerprint) -> bool {
+        let Leadership { membership, writer, .. } = &*self.leadership;
+        membership.has_known(certificate) || self.leadership.is_cut_off() || writer.outage().is_some()
+    }
+
     async fn run(
         self: Arc<Self>,
         stream: TcpStream,
@@ -92,10 +98,12 @@ impl TunnelPort {
         mut slot: LoginSlot,
         mut shutdown: watch::Receiver<bool>,
     ) {
+        let presented = OnceLock::new();
+        let is_member = |certificate| self.is_member(*presented.get_or_init(|| certificate));
         let greeting = async {
             stream.set_nodelay(true)?;
             let (read, write) = Socket::split(stream, &member.state.presence);
-            let mut stream = self.dialer.key.accept(tokio::io::join(read, write), |it| self.is_member(it)).await?;
+            let mut stream = self.dialer.key.accept(tokio::io::join(read, write), is_member).await?;
             Hello::read(&mut stream).await.map(|hello| (stream, hello))
         };
         let greeted = tokio::select! {
@@ -105,6 +113,7 @@ impl TunnelPort {
         };
         let (mut stream, hello) = match greeted {
             Ok(greeted) => greeted,
+            Err(_) if presented.get().is_some_and(|certificate| self.may_be_member(certificate)) => return,
             Err(error) => return self.refused(member.address, &error),
         };
         // The followers limit their HTTP connections, and an operator must get through when Kafka's are all taken.

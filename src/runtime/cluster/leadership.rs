@@ -60,6 +60,8 @@ pub struct Leadership {
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     lease_alarm: LeaseAlarm,
+    /// The start of the last lease at whose end the connections were closed.
+    closed_after_mono_ms: AtomicI64,
     /// The last group of the last rescue.
     saved_group: AtomicI64,
     settling: Settling,
@@ -83,6 +85,7 @@ impl Leadership {
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             lease_alarm: LeaseAlarm::default(),
+            closed_after_mono_ms: AtomicI64::new(i64::MIN),
             saved_group: AtomicI64::new(0),
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
@@ -107,11 +110,15 @@ impl Leadership {
         self.lease_alarm.reason(|| self.outage()).await
     }
 
-    /// Call this often, on a thread that never waits for the database.
+    /// Call this often, on a thread that never waits for the database. Connections are closed once for each lease that
+    /// passes. Those that are opened later get error codes.
     pub fn check_lease(&self) {
-        if self.is_cut_off() {
+        let renewed_mono_ms = self.writer.renewed_mono_ms();
+        let is_cut_off = self.is_cut_off();
+        if is_cut_off && self.closed_after_mono_ms.swap(renewed_mono_ms, Ordering::Relaxed) != renewed_mono_ms {
             self.lease_alarm.ring();
         }
+        self.lease_alarm.log(is_cut_off.then(|| self.outage()).flatten());
     }
 
     /// Confirms a group unless one was confirmed since `seen`, and returns the new position. Followers then see that this

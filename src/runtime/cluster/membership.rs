@@ -82,6 +82,8 @@ pub struct Membership {
     pub logs: FollowedLogs,
     /// Since when each broker with a row has not served.
     away: Mutex<SortedMap<i32, i64>>,
+    /// The last certificate of each registered broker.
+    certificates: Mutex<SortedMap<i32, [u8; 32]>>,
     rules: Mutex<Option<Arc<ClientRules>>>,
     lease_end_mono_ms: AtomicI64,
     /// Until when a follower counts as up to date. One without a row of its own has this, but no lease.
@@ -109,6 +111,7 @@ impl Membership {
             view: watch::Sender::default(),
             logs: FollowedLogs::default(),
             away: Mutex::default(),
+            certificates: Mutex::default(),
             rules: Mutex::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),
             current_until_mono_ms: AtomicI64::new(i64::MIN),
@@ -186,6 +189,7 @@ impl Membership {
         idle.extend(roster.absent.iter().filter_map(Description::of));
         *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
         idle.retain(|member| away.get(&member.node).is_some_and(|since_ms| now_ms - since_ms < LINGER_MS));
+        self.note_certificates(roster, members.iter().chain(&idle));
         let differences = differences(&members);
         log_differences(&self.view().differences, &differences);
         self.view.send_modify(|view| {
@@ -194,6 +198,17 @@ impl Membership {
             view.lingering = idle.into();
             view.registered = roster.members.iter().chain(&roster.absent).map(|row| row.node).collect();
         });
+    }
+
+    fn note_certificates<'a>(&self, roster: &Roster, described: impl Iterator<Item = &'a Description>) {
+        let mut known = self.certificates.lock();
+        known.extend(described.filter_map(|member| Some((member.node, member.contact.as_ref()?.certificate))));
+        known.retain(|node, _| roster.members.iter().chain(&roster.absent).any(|row| row.node == *node));
+    }
+
+    /// Whether a broker with this certificate has been a member, even if its row has expired since.
+    pub fn has_known(&self, certificate: &[u8; 32]) -> bool {
+        self.certificates.lock().values().any(|known| known == certificate)
     }
 
     pub fn settings(&self) -> &Settings {
@@ -278,6 +293,11 @@ impl Membership {
     pub fn check_lease(&self) {
         if !self.has_lease() {
             self.lease_alarm.ring();
+        }
+        // A broker that starts has no lease yet, and a new leader logs its own outages.
+        let follows = |view: &View| view.is_open && matches!(view.lead, Lead::Vacant | Lead::Other(_));
+        if follows(&self.view()) || self.has_lease() {
+            self.lease_alarm.log(self.outage());
         }
     }
 

@@ -23,6 +23,7 @@ mod signing;
 mod uploads;
 mod warming;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -49,19 +50,31 @@ use crate::metrics::{ClusterGauges, Metrics};
 use crate::store::cluster::backend::Roster;
 use crate::store::cluster::{Mirror, Timing};
 
-/// Wakes the connections of a broker whose lease has passed.
+/// Wakes the connections of a broker whose lease has passed, and tells the operator.
 #[derive(Default)]
-struct LeaseAlarm(Notify);
+struct LeaseAlarm {
+    connections: Notify,
+    is_logged: AtomicBool,
+}
 
 impl LeaseAlarm {
     fn ring(&self) {
-        self.0.notify_waiters();
+        self.connections.notify_waiters();
+    }
+
+    /// Logs the beginning and the end of an outage.
+    fn log(&self, outage: Option<String>) {
+        match (self.is_logged.swap(outage.is_some(), Ordering::Relaxed), outage) {
+            (false, Some(why)) => tracing::warn!(why, "the database is away, so this broker serves no clients"),
+            (true, None) => tracing::info!("the database is back"),
+            (false, None) | (true, Some(_)) => {}
+        }
     }
 
     /// Resolves at the first ring after which the outage still lasts.
     async fn reason(&self, outage: impl Fn() -> Option<String>) -> String {
         loop {
-            self.0.notified().await;
+            self.connections.notified().await;
             if let Some(why) = outage() {
                 return why;
             }
