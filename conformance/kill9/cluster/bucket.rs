@@ -9,7 +9,7 @@ use super::fixture::{Cluster, JOURNAL_BYTES, LEASE};
 use super::load::Load;
 use super::records::{self, Bulk, IN_BULK, KAFKA_STORAGE_ERROR, Keyed, PADDING, PAIRS};
 use super::relay::Link;
-use super::{PATIENCE, throughout, wait, wait_within};
+use super::{throughout, wait};
 use crate::child::now;
 use crate::clients::{RETRIABLE, Reconnecting};
 use crate::raw::txn::end_txn_request;
@@ -70,8 +70,7 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
 
     relay.set(Link::Open);
     cold.check();
-    // The cleaner's pause doubles with each failure, so it can be longer than the outage.
-    wait_within(PATIENCE + 4 * half, "a compaction", || keyed.is_compacted());
+    wait("a compaction", || keyed.is_compacted());
     cluster.checkpoint(0);
     assert_eq!((cluster.leader(), cluster.nodes[0].logged("starting over")), (0, 0));
     // The bucket now has all that was written without it.

@@ -274,10 +274,15 @@ impl Cleaner {
 
     fn record_failure(&mut self, part: PartitionId, dir: &str, error: &StoreError) {
         let doubled = |retry: &Retry| retry.pause_ms.saturating_mul(2).min(MAX_RETRY_MS);
-        let pause_ms = self.failed.get(&part).map_or(FIRST_RETRY_MS, doubled);
+        // The end of an outage of the bucket or the database is not announced, so the pause stays short.
+        let is_outage = self.config.cluster.is_enabled && matches!(error, StoreError::Busy(_) | StoreError::Full(_));
+        let earlier = self.failed.get(&part).copied();
+        let pause_ms = earlier.as_ref().filter(|_| !is_outage).map_or(FIRST_RETRY_MS, doubled);
         self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
         self.router.compaction.update(part, &|status| Status { phase: Phase::Failed, ..status });
         let what = "a partition cannot be compacted; it is served as before";
-        tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
+        if earlier.is_none() || !is_outage {
+            tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
+        }
     }
 }
