@@ -8,6 +8,7 @@ use crate::engine::catalog::{
     Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
 };
 use crate::runtime::broker::Broker;
+use crate::runtime::cluster::View;
 use crate::runtime::declared::{invalid_topic, topic_spec};
 
 /// Finds the mistakes that no catalog can make right. A cluster's broker would otherwise meet them only when it takes over,
@@ -15,6 +16,7 @@ use crate::runtime::declared::{invalid_topic, topic_spec};
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     let defaults = defaults(config, Case::Distinguished);
     defaults.levels.check().map_err(StartError)?;
+    declared_access::check_each(config)?;
     config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
         check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
         TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
@@ -31,13 +33,18 @@ pub(super) fn check_as_new(config: &Config) -> Result<(), StartError> {
 
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
-    // Every follower may have the same declarations. If each one stopped when it took over, none would be left.
-    let has_followed = broker.leadership().is_some_and(|leadership| leadership.membership.view().is_open);
-    match declare_topics(broker, &config.create_topics).await {
-        Err(error) if has_followed => tracing::error!(%error, "this broker leads without applying create_topics"),
-        declared => declared?,
-    }
-    declared_access::declare(broker, config).await?;
+    // Every member may have the same declarations. If each one stopped when it took over, none would be left.
+    let is_among_others = |view: View| view.is_open || view.members.len() > 1;
+    let member = broker.leadership().filter(|leadership| is_among_others(leadership.membership.view()));
+    let skip = |what: &str, StartError(why)| match member {
+        Some(leadership) => {
+            leadership.note_skipped(format!("this broker leads without applying {what}: {why}"));
+            Ok(())
+        }
+        None => Err(StartError(why)),
+    };
+    declare_topics(broker, &config.create_topics).await.or_else(|error| skip("create_topics", error))?;
+    declared_access::declare(broker, config).await.or_else(|error| skip("all declared users and ACLs", error))?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)
 }
 

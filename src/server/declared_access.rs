@@ -1,10 +1,10 @@
-//! Creates development certificates and the declared users and ACLs before clients are served. Startup fails if a
-//! change cannot be stored, because it may have been meant to revoke access.
+//! Creates development certificates and the declared users and ACLs before clients are served. A change that cannot be
+//! stored is an error, because it may have been meant to revoke access.
 
 use super::StartError;
 use crate::auth::{dev_certs, scram};
 use crate::config::{Config, DeclaredAcl};
-use crate::engine::access::{AclFilter, CredentialChange, ScramMechanism};
+use crate::engine::access::{AclFilter, CredentialChange, Permission, ScramMechanism};
 use crate::engine::{Refusal, SortedSet};
 use crate::runtime::audit::Author;
 use crate::runtime::broker::Broker;
@@ -21,13 +21,18 @@ pub(super) fn certificates(config: &Config) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Finds the declarations that cannot be stored, whatever is stored already.
-pub(super) fn check(config: &Config) -> Result<(), StartError> {
+/// Finds the users and ACLs that can never be stored.
+pub(super) fn check_each(config: &Config) -> Result<(), StartError> {
     for user in &config.users {
         let change = CredentialChange { user: user.name.clone(), mechanism: ScramMechanism::Sha256, credential: None };
         change.check().map_err(|(_, why)| unusable_user(&user.name, &why))?;
     }
-    config.acls.iter().try_for_each(|acl| acl.0.check().map_err(|(_, why)| unusable_acl(acl, &why)))?;
+    config.acls.iter().try_for_each(|acl| acl.0.check().map_err(|(_, why)| unusable_acl(acl, &why)))
+}
+
+/// Also finds the declarations that would stop the first startup.
+pub(super) fn check(config: &Config) -> Result<(), StartError> {
+    check_each(config)?;
     let acls: SortedSet<String> = config.acls.iter().map(ToString::to_string).collect();
     let counts = [
         (config.users.len(), config.sasl.max_users, "sasl.max_users"),
@@ -49,9 +54,15 @@ fn unusable_acl(acl: &DeclaredAcl, why: &str) -> StartError {
     StartError(format!("acls declares `{acl}`, which cannot be stored: {why}"))
 }
 
-/// Stores the differences from the declaration. An unchanged declaration writes nothing.
+/// Stores the differences from the declaration, or as many as it can. An unchanged declaration writes nothing.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
-    undeclared(broker, config).await?;
+    let removed = undeclared(broker, config).await;
+    let users = declare_users(broker, config).await;
+    let acls = declare_acls(broker, config).await;
+    removed.and(users).and(acls)
+}
+
+async fn declare_users(broker: &Broker, config: &Config) -> Result<(), StartError> {
     let access = broker.access();
     let mut changes = Vec::new();
     for user in &config.users {
@@ -66,8 +77,14 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
             }
         }
     }
-    alter(broker, changes).await?;
-    let missing: Vec<_> = config.acls.iter().filter(|acl| !access.contains(&acl.0)).collect();
+    alter(broker, changes).await
+}
+
+async fn declare_acls(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    let access = broker.access();
+    let mut missing: Vec<_> = config.acls.iter().filter(|acl| !access.contains(&acl.0)).collect();
+    // If the limit is reached on the way, nothing is allowed that a missing rule was to deny.
+    missing.sort_by_key(|acl| acl.0.permission != Permission::Deny);
     if !missing.is_empty() {
         let created = broker
             .create_acls(&Author::settings(), missing.iter().map(|acl| acl.0.clone()).collect())

@@ -186,7 +186,7 @@ impl Candidate {
     /// A cold follower gives a warm one a lease to take over first.
     fn is_due(&self, now: Now) -> bool {
         let has_warm_one = || self.membership.view().followers().any(|(it, _)| it.condition.standing == Standing::Warm);
-        match (self.follower.is_vacant(), !self.membership.is_warm() && has_warm_one()) {
+        match (self.follower.is_vacant(), !self.membership.can_lead_at_once() && has_warm_one()) {
             _ if self.membership.fitness().is_refused() => false,
             (true, false) => true,
             (true, true) | (false, false) => now.mono_ms >= self.claim_mono_ms,
@@ -232,7 +232,8 @@ impl Candidate {
         let roster = self.follower.announce(self.condition())?;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
         // An announcement precedes every claim, so the claim follows the very group that was assessed.
-        self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view()));
+        let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
+        self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view(), access.as_deref()));
         let (node, writer) = self.follower.mirror().member();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
         if !has_row && self.membership.view().is_open {

@@ -2,6 +2,8 @@
 
 use super::{Contact, Description, Fitness, Standing, Strictness, View};
 use crate::config::Config;
+use crate::engine::SortedSet;
+use crate::engine::access::{Access, Acl};
 use crate::store::cluster::Follower;
 
 /// Why a follower is not ready.
@@ -12,11 +14,33 @@ pub(super) struct Unfit {
     pub(super) why: String,
 }
 
-pub(super) fn assess(config: &Config, follower: &Follower, view: &View) -> Option<Unfit> {
+pub(super) fn assess(config: &Config, follower: &Follower, view: &View, access: Option<&Access>) -> Option<Unfit> {
     let contact = follower.mirror().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
     lax.or_else(|| shared_address(follower.mirror().member().0, contact, view))
+        .or_else(|| declarations(config, access?))
+}
+
+fn declarations(config: &Config, access: &Access) -> Option<Unfit> {
+    let users: SortedSet<&str> = config.users.iter().map(|user| user.name.as_str()).collect();
+    let acls: SortedSet<&Acl> = config.acls.iter().map(|acl| &acl.0).collect();
+    let new_users = users.iter().filter(|user| access.credentials(user).next().is_none()).count();
+    let new_acls = acls.iter().filter(|acl| !access.contains(acl)).count();
+    let kinds = [
+        ("users", users.len(), new_users, access.user_count(), config.sasl.max_users, "sasl.max_users"),
+        ("ACLs", acls.len(), new_acls, access.acl_count(), config.acl.max_acls, "acl.max_acls"),
+    ];
+    kinds.into_iter().find_map(|(kind, declared, new, stored, most, key)| {
+        let total = if config.remove_undeclared { declared } else { stored + new };
+        let why = || {
+            format!(
+                "this broker could not store its declared {kind} at a take-over, because there would be {total}, and {key} is \
+                 {most}: raise it, or delete some"
+            )
+        };
+        (new > 0 && total > most).then(|| Unfit { fitness: Fitness::Declarations, why: why() })
+    })
 }
 
 fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Unfit> {

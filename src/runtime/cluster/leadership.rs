@@ -70,6 +70,8 @@ pub struct Leadership {
     roster_wanted: Condvar,
     to_unregister: Mutex<SortedSet<i32>>,
     handover: Notify,
+    /// One sentence for each kind of declaration that the take-over could not apply.
+    skipped: Mutex<Vec<String>>,
 }
 
 impl Leadership {
@@ -92,6 +94,7 @@ impl Leadership {
             roster_wanted: Condvar::new(),
             to_unregister: Mutex::default(),
             handover: Notify::new(),
+            skipped: Mutex::default(),
         }
     }
 
@@ -294,6 +297,11 @@ impl Leadership {
         self.problem_of(upkeep).lock().clone()
     }
 
+    pub fn note_skipped(&self, warning: String) {
+        tracing::error!("{warning}");
+        self.skipped.lock().push(warning);
+    }
+
     /// Whether a rescue has the last confirmed group.
     pub(super) fn is_saved(&self) -> bool {
         self.saved_group.load(Ordering::Relaxed) >= self.writer.position()
@@ -324,7 +332,7 @@ impl Leadership {
             Some(why) => vec![format!("the journal is kept, because {why}")],
             None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
         };
-        of_journal.into_iter().chain(standby).chain(of_members).collect()
+        of_journal.into_iter().chain(standby).chain(of_members).chain(self.skipped.lock().clone()).collect()
     }
 }
 

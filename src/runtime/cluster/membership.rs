@@ -312,9 +312,14 @@ impl Membership {
         self.cold.lock().is_none()
     }
 
+    /// Whether it would lead without downloads, and with all that it declares.
+    pub(super) fn can_lead_at_once(&self) -> bool {
+        self.is_warm() && self.fitness() == Fitness::Fit
+    }
+
     pub(super) fn standing(&self) -> Standing {
         let is_open = self.view.borrow().is_open;
-        match (is_open && self.has_lease() && !self.fitness().is_refused(), self.is_warm()) {
+        match (is_open && self.has_lease() && !self.fitness().is_refused(), self.can_lead_at_once()) {
             (false, _) => Standing::Joining,
             (true, false) => Standing::Cold,
             (true, true) => Standing::Warm,
@@ -351,8 +356,7 @@ impl Membership {
 
     /// For a broker that does not lead yet.
     pub fn set_gauges(&self, metrics: &Metrics) {
-        let is_warm =
-            self.is_current() && self.is_warm() && self.fitness() == Fitness::Fit && self.lead() != Lead::Recovering;
+        let is_warm = self.is_current() && self.can_lead_at_once() && self.lead() != Lead::Recovering;
         metrics.set_following(is_warm, self.unreached().is_some());
         metrics.set_ready(self.readiness().ready);
     }

@@ -73,10 +73,12 @@ pub enum Fitness {
     Fit,
     LaxAcls,
     SharedAddress,
+    /// It leads only if no other can, and then skips what it cannot store.
+    Declarations,
 }
 
 impl Fitness {
-    const ALL: [Self; 3] = [Self::Fit, Self::LaxAcls, Self::SharedAddress];
+    const ALL: [Self; 4] = [Self::Fit, Self::LaxAcls, Self::SharedAddress, Self::Declarations];
 
     /// Whether it neither serves clients nor claims the lead.
     pub fn is_refused(self) -> bool {
@@ -88,6 +90,7 @@ impl Fitness {
             Self::Fit => "it can lead",
             Self::LaxAcls => "it enforces ACLs less strictly than the cluster",
             Self::SharedAddress => "another member advertises its address",
+            Self::Declarations => "its declared users or ACLs exceed its limits",
         }
     }
 }
