@@ -240,7 +240,7 @@ fn a_descriptor_is_decoded_or_gets_a_reason_whatever_its_parser_makes_of_it() {
     ] {
         let shown = match decode_with("PROTOBUF", &BASE64_STANDARD.encode(descriptor), &[], b"\0\x0a\x01x") {
             Meaning::Decoded { json, .. } => json,
-            other => format!("{other:?}"),
+            other @ (Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_)) => format!("{other:?}"),
         };
         assert!(shown.contains(expected), "{shown}");
     }

@@ -167,7 +167,11 @@ mod tests {
         ] {
             let database = Database::new(url, None).unwrap();
             assert_eq!(database.describe(), described);
-            assert_eq!((database.0.login.get_password(), database.0.tls), (Some(password.as_bytes()), tls), "{url}");
+            assert_eq!(
+                (database.address.login.get_password(), database.address.tls),
+                (Some(password.as_bytes()), tls),
+                "{url}"
+            );
         }
     }
 

@@ -39,6 +39,10 @@ impl WarningLog {
                 "a new transactional id was refused with POLICY_VIOLATION because transactions.max_ids is reached; \
                  reuse ids, lower transactions.id_expiration_ms or raise the limit"
             }
+            ReachedLimit::ClassicGroupBytes => {
+                "a member or an assignment was refused with POLICY_VIOLATION because its classic group would be too large \
+                 to store within a lease; use group.protocol=consumer, split the group or raise cluster.lease_ms"
+            }
             ReachedLimit::Bytes(kind) => return self.state_is_full(kind, name, now),
         };
         if let Some(silenced) = self.admits(what, now) {

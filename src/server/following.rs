@@ -13,7 +13,7 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::runtime::cluster::{
-    Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
+    BucketProbe, Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
 };
 use crate::store::StoreError;
 use crate::store::cluster::members::advises_restore;
@@ -89,7 +89,7 @@ impl Member {
                 "cluster.relax_acls lets this broker lead whatever its acl. settings are: remove it after the change"
             );
         }
-        let _warming = self.start_threads(&mirror)?;
+        let _threads = self.start_threads(&mirror)?;
         self.stand(follower).inspect_err(|_| mirror.close_downloads())
     }
 
@@ -113,8 +113,8 @@ impl Member {
         Err(NoLead::Left)
     }
 
-    /// The downloads go on when the broker leads. Dropping the result ends the warming.
-    fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<Sender<()>, StartError> {
+    /// The downloads go on when the broker leads. Dropping the result ends the warming and the probes.
+    fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<[Sender<()>; 2], StartError> {
         for _ in 0..DOWNLOAD_THREADS {
             let mirror = Arc::clone(mirror);
             thread("downloads", move || mirror.run_downloads())?;
@@ -122,7 +122,10 @@ impl Member {
         let (mut warming, (stop, stopped)) =
             (Warming::new(Arc::clone(mirror), Arc::clone(&self.membership)), channel());
         thread("warming", move || run_until_stopped(&mut || Ok(warming.step()), &stopped).unwrap_or_default())?;
-        Ok(stop)
+        let probe = BucketProbe::new(Arc::clone(mirror), Arc::clone(&self.membership));
+        let (stop_probe, stopped) = channel();
+        thread("bucket-probe", move || run_until_stopped(&mut || Ok(probe.step()), &stopped).unwrap_or_default())?;
+        Ok([stop, stop_probe])
     }
 
     fn stand(&self, follower: Follower) -> Result<Arc<Writer>, NoLead> {

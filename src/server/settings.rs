@@ -46,6 +46,11 @@ pub(super) fn space_limits(config: &Config) -> SpaceLimits {
     }
 }
 
+/// How much a database that takes 8 MiB per second confirms within a lease.
+fn entry_bytes(lease_ms: i64) -> usize {
+    usize::try_from(lease_ms.saturating_mul(8 << 20) / 1_000).unwrap_or(usize::MAX)
+}
+
 pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
     CoordinatorLimits {
         groups: config.groups.max_groups,
@@ -54,6 +59,7 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
         users: config.sasl.max_users,
         // It applies once the declarations are stored, so that a full state never keeps the broker from starting.
         state_bytes: 0,
+        classic_group_bytes: config.cluster.is_enabled.then(|| entry_bytes(config.cluster.lease_ms)),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Group membership. Each request looks up its group, runs the step from `engine::group`, and applies the result.
 
-use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
+use super::{CoordinatorState, ReachedLimit};
 use crate::engine::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
@@ -94,6 +94,11 @@ impl CoordinatorState {
 
     /// Applies a step that brings members, metadata or assignments, if there is room for them.
     fn admit_step(&mut self, id: &GroupId, step: GroupStep) -> Result<GroupEffects, Refusal> {
+        let before = self.groups.get(id).and_then(AnyGroup::classic).map_or(0, Group::member_bytes);
+        if self.limits.classic_group_bytes.is_some_and(|most| step.next.member_bytes() > most.max(before)) {
+            self.reached_limit = Some((ReachedLimit::ClassicGroupBytes, id.as_str().to_owned()));
+            return Err(Refusal::PolicyViolation);
+        }
         self.admit_group(id, step.next.bytes()).map(|()| self.apply_step(id, step))
     }
 

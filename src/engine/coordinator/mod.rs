@@ -144,6 +144,8 @@ pub struct CoordinatorLimits {
     /// Users with a credential.
     pub users: usize,
     pub state_bytes: usize,
+    /// The members of one classic group, which are stored in one row.
+    pub classic_group_bytes: Option<usize>,
 }
 
 /// A limit whose Kafka response has no field for an error message, so the log has to explain the refusal.
@@ -158,6 +160,7 @@ pub enum LimitKind {
 pub enum ReachedLimit {
     Count(LimitKind),
     Bytes(StateKind),
+    ClassicGroupBytes,
 }
 
 impl CoordinatorState {

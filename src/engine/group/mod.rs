@@ -207,6 +207,11 @@ impl Group {
         self.roster.is_empty()
     }
 
+    /// Estimates the size of its members, which a rebalance stores in one row.
+    pub fn member_bytes(&self) -> usize {
+        self.roster.bytes()
+    }
+
     /// Estimates the memory of its members, of the ids that it has issued, and of its protocol type.
     pub fn bytes(&self) -> usize {
         let others = self

@@ -188,6 +188,7 @@ impl Candidate {
         let has_warm_one = || self.membership.view().followers().any(|(it, _)| it.condition.standing == Standing::Warm);
         match (self.follower.is_vacant(), !self.membership.can_lead_at_once() && has_warm_one()) {
             _ if self.membership.fitness().is_refused() => false,
+            (false, _) if self.membership.view().leader().is_some_and(|leader| leader.condition.is_sending) => false,
             (true, false) => true,
             (true, true) | (false, false) => now.mono_ms >= self.claim_mono_ms,
             (false, true) => now.mono_ms >= self.claim_mono_ms + self.lease_ms,
@@ -210,7 +211,13 @@ impl Candidate {
             self.membership.open();
         }
         let essence = |it: Condition| {
-            (it.standing, it.is_isolated, it.fitness, it.served.map(|Served { partitions, .. }| partitions > 0))
+            (
+                it.standing,
+                it.is_isolated,
+                it.fitness,
+                it.bucket,
+                it.served.map(|Served { partitions, .. }| partitions > 0),
+            )
         };
         own.is_some_and(|own| own.contact.is_some() && essence(own.condition) != essence(self.condition()))
     }
@@ -223,6 +230,8 @@ impl Candidate {
             lag_ms: self.lag_ms(),
             served: Some(self.membership.logs.served()),
             fitness: self.membership.fitness(),
+            is_sending: false,
+            bucket: self.membership.bucket_access(),
         }
     }
 

@@ -7,8 +7,9 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
+use super::bucket_watch::{BucketLoss, has_successor};
 use super::settling::Settling;
-use super::{Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
+use super::{BucketAccess, Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 use crate::config::{Cluster, DatabaseReplication};
 use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
@@ -69,6 +70,7 @@ pub struct Leadership {
     is_roster_wanted: Mutex<bool>,
     roster_wanted: Condvar,
     to_unregister: Mutex<SortedSet<i32>>,
+    bucket_loss: Mutex<BucketLoss>,
     handover: Notify,
     /// One sentence for each kind of declaration that the take-over could not apply.
     skipped: Mutex<Vec<String>>,
@@ -93,6 +95,7 @@ impl Leadership {
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
             to_unregister: Mutex::default(),
+            bucket_loss: Mutex::default(),
             handover: Notify::new(),
             skipped: Mutex::default(),
         }
@@ -147,13 +150,21 @@ impl Leadership {
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.settling.begin(&self.writer);
-        let answer = self.writer.announce(Condition { standing: Standing::Warm, ..Condition::default() });
+        let answer = self.writer.announce(Condition {
+            standing: Standing::Warm,
+            is_sending: self.writer.is_sending(),
+            bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
+            ..Condition::default()
+        });
         let roster = answer.iter().next();
         report(self.writer.mirror(), roster, &self.membership, metrics);
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.settling.check(&self.writer, &view.members);
             self.settle_strictness(roster, &view)?;
+            if self.must_make_way() {
+                self.handover.notify_one();
+            }
             if let Err(why) = self.tidy_roster(roster, &view) {
                 tracing::debug!(%why, "the row of a broker that has stopped is changed later");
             }
@@ -251,8 +262,33 @@ impl Leadership {
         Ok(nodes)
     }
 
+    pub(super) fn set_bucket_loss(&self, loss: BucketLoss) {
+        if std::mem::replace(&mut *self.bucket_loss.lock(), loss) != loss {
+            self.refresh_members();
+        }
+    }
+
+    fn lacks_bucket(&self) -> bool {
+        *self.bucket_loss.lock() != BucketLoss::None
+    }
+
+    /// Whether this leader lacks the bucket, and a follower has it. It makes sure that the bucket has not just come back for
+    /// all, unless the journal's limit is near.
+    pub fn must_make_way(&self) -> bool {
+        let loss = *self.bucket_loss.lock();
+        let is_due = match loss {
+            BucketLoss::None => false,
+            BucketLoss::Seen => self.writer.journal_bytes() > self.writer.mirror().limits().journal_bytes / 2,
+            BucketLoss::Alone => true,
+        };
+        is_due && has_successor(&self.membership.view())
+    }
+
     pub async fn handover_requested(&self) {
         self.handover.notified().await;
+        if self.must_make_way() {
+            tracing::warn!("this leader alone has lost the bucket, so it hands its lead over");
+        }
     }
 
     /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.

@@ -10,8 +10,9 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
+use super::bucket_watch::BucketOutage;
 use super::fitness::Unfit;
-use super::{FollowedLogs, LeaseAlarm};
+use super::{BucketAccess, FollowedLogs, LeaseAlarm};
 use crate::engine::SortedMap;
 use crate::metrics::Metrics;
 use crate::runtime::readiness::Readiness;
@@ -94,6 +95,9 @@ pub struct Membership {
     /// Why a take-over would need downloads.
     cold: Mutex<Option<String>>,
     was_warm: OnceLock<()>,
+    bucket_outage: BucketOutage,
+    /// Whether the bucket is being tested for a leader that lacks it.
+    is_probed: AtomicBool,
     /// Since when the tunnel to this leader has failed, and why.
     unreached: Mutex<Option<(Lead, i64, String)>>,
     was_reached: OnceLock<()>,
@@ -119,6 +123,8 @@ impl Membership {
             status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
+            bucket_outage: BucketOutage::default(),
+            is_probed: AtomicBool::new(false),
             unreached: Mutex::new(None),
             was_reached: OnceLock::new(),
             is_unreached_logged: AtomicBool::new(false),
@@ -312,9 +318,24 @@ impl Membership {
         self.cold.lock().is_none()
     }
 
-    /// Whether it would lead without downloads, and with all that it declares.
+    /// Records the outcome of a follower's test of the bucket, or that none is needed.
+    pub(super) fn set_probed(&self, outcome: Option<Result<(), String>>) {
+        let is_probed = outcome.is_some();
+        self.bucket_outage.set(outcome.and_then(Result::err));
+        self.is_probed.store(is_probed, Ordering::Release);
+    }
+
+    pub(super) fn bucket_access(&self) -> BucketAccess {
+        match (self.is_probed.load(Ordering::Acquire), self.bucket_outage.why()) {
+            (_, Some(_)) => BucketAccess::Fails,
+            (true, None) => BucketAccess::Works,
+            (false, None) => BucketAccess::Untried,
+        }
+    }
+
+    /// Whether it would lead without downloads, with the bucket, and with all that it declares.
     pub(super) fn can_lead_at_once(&self) -> bool {
-        self.is_warm() && self.fitness() == Fitness::Fit
+        self.is_warm() && self.fitness() == Fitness::Fit && self.bucket_access() != BucketAccess::Fails
     }
 
     pub(super) fn standing(&self) -> Standing {
@@ -370,7 +391,8 @@ impl Membership {
         if !view.is_open {
             return Readiness { ready: false, reasons: vec![self.status.lock().clone()] };
         }
-        let (outage, cold, unreached) = (self.outage(), self.cold.lock().clone(), self.isolation());
+        let (outage, unreached) = (self.outage(), self.isolation());
+        let cold = self.cold.lock().clone().or_else(|| self.bucket_outage.why());
         // A rolling upgrade replaces an older leader only after its followers are ready.
         let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
         let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;

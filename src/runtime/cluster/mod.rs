@@ -8,7 +8,9 @@
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
+//! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
 
+mod bucket_watch;
 mod candidate;
 mod checkpointer;
 mod fitness;
@@ -28,6 +30,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
+pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use followed::FollowedLogs;
@@ -40,7 +43,7 @@ pub use signing::Signing;
 pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
-pub use crate::store::cluster::members::{Address, Contact, Description, Fitness, Served, Standing};
+pub use crate::store::cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};
 pub use crate::store::cluster::settings::{Login, Settings, Strictness};
 pub use crate::store::meta::ClientRules;
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Leadership;
+use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
 use crate::store::cluster::{Pace, Signer};
 
 const POLL_MS: u64 = 50;
@@ -11,12 +12,12 @@ const RETRY_MS: u64 = 1_000;
 pub struct Signing {
     leadership: Arc<Leadership>,
     signer: Signer,
-    is_failing: bool,
+    outage: BucketOutage,
 }
 
 impl Signing {
     pub fn new(leadership: Arc<Leadership>, pace: Pace) -> Self {
-        Self { leadership, signer: Signer::new(pace), is_failing: false }
+        Self { leadership, signer: Signer::new(pace), outage: BucketOutage::default() }
     }
 
     /// Gives a sign, and returns the pause before the next call.
@@ -26,15 +27,16 @@ impl Signing {
         if writer.mirror().counts().last_checkpoint.is_none() {
             return POLL_MS;
         }
+        let had_successor = has_successor(&self.leadership.membership.view());
         let signed = self.signer.sign(writer, self.leadership.is_cut_off());
-        match &signed {
-            Err(why) if !self.is_failing => {
-                tracing::warn!(%why, "this leader cannot give its sign of life in the bucket")
-            }
-            Ok(()) if self.is_failing => tracing::info!("this leader gives its sign of life in the bucket again"),
-            Ok(()) | Err(_) => {}
-        }
-        self.is_failing = signed.is_err();
-        if self.is_failing { RETRY_MS } else { self.signer.pace().period_ms().unsigned_abs() }
+        self.outage.set(signed.as_ref().err().map(ToString::to_string));
+        // An empty mount point takes every sign.
+        let loss = match (signed.is_ok() && !writer.mirror().lacks_manifest(), had_successor) {
+            (true, _) => BucketLoss::None,
+            (false, false) => BucketLoss::Seen,
+            (false, true) => BucketLoss::Alone,
+        };
+        self.leadership.set_bucket_loss(loss);
+        if loss == BucketLoss::None { self.signer.pace().period_ms().unsigned_abs() } else { RETRY_MS }
     }
 }

@@ -123,6 +123,13 @@ impl Bucket {
         self.objects.delete(&[self.copying_name()])
     }
 
+    /// Writes and deletes an object. A failure leaves at most one for each node id.
+    pub(super) fn probe(&self, node: i32) -> Result<(), Unavailable> {
+        let name = format!("{}/probes/{node}", self.id);
+        self.objects.put(&name, Bytes::from_static(b"A follower tests its access.\n"))?;
+        self.objects.delete(&[name])
+    }
+
     fn sign_name(&self, name: &ObjectName) -> String {
         format!("{}/signs/{name}", self.id)
     }

@@ -55,6 +55,7 @@ pub struct Address {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct Condition {
     pub standing: Standing,
     /// Whether a follower has not reached the leader yet, or not for long. Clients are not sent to it then.
@@ -64,6 +65,22 @@ pub struct Condition {
     /// `None` for a leader, and for a release whose followers serve no records.
     pub served: Option<Served>,
     pub fitness: Fitness,
+    /// Whether a leader is appending a group so large that the journal may be silent for longer than a lease.
+    pub is_sending: bool,
+    pub bucket: BucketAccess,
+}
+
+/// Whether a member can write to the bucket. A follower tries that only while the leader cannot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum BucketAccess {
+    #[default]
+    Untried,
+    Works,
+    Fails,
+}
+
+impl BucketAccess {
+    const ALL: [Self; 3] = [Self::Untried, Self::Works, Self::Fails];
 }
 
 /// Whether a follower's settings let it lead.
@@ -203,7 +220,11 @@ impl Description {
                 });
                 let settings = Settings::decode(from).map(Arc::new);
                 let fitness = from.u8().and_then(|at| Fitness::ALL.get(usize::from(at)).copied()).unwrap_or_default();
-                let condition = Condition { standing, is_isolated, lag_ms, served: served.filter(|_| !leads), fitness };
+                let is_sending = from.u8().is_some_and(|byte| byte != 0);
+                let bucket =
+                    from.u8().and_then(|at| BucketAccess::ALL.get(usize::from(at)).copied()).unwrap_or_default();
+                let served = served.filter(|_| !leads);
+                let condition = Condition { standing, is_isolated, lag_ms, served, fitness, is_sending, bucket };
                 (Some(Contact { settings, ..contact }), condition)
             }
         };
@@ -249,7 +270,7 @@ pub(super) fn announce(
         body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
         if let Some(settings) = &contact.settings {
             settings.encode(&mut body);
-            body.u8(condition.fitness as u8);
+            body.u8(condition.fitness as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
         }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)

@@ -40,6 +40,9 @@ pub struct MemJournal {
     promotions: Option<u32>,
 }
 
+/// Runs before each `append`, so that a test can act while a group is on its way.
+pub type BeforeAppend = Arc<dyn Fn(&Row) + Send + Sync>;
+
 #[derive(Clone, Default)]
 struct Database {
     identity: Option<Identity>,
@@ -51,6 +54,7 @@ struct Database {
     now_ms: i64,
     faults: VecDeque<JournalFault>,
     late: Vec<(u8, Position, Row)>,
+    before_append: Option<BeforeAppend>,
     is_away: bool,
     promotions: u32,
     /// The last trim: the newest group at that time, the lap of the table, and its rows.
@@ -129,6 +133,10 @@ impl Database {
 }
 
 impl MemJournal {
+    pub fn before_append(&self, hook: Option<BeforeAppend>) {
+        self.database.lock().before_append = hook;
+    }
+
     /// Queues a fault for a later call.
     pub fn inject(&self, fault: JournalFault) {
         self.database.lock().faults.push_back(fault);
@@ -219,6 +227,8 @@ impl SharedJournal for MemJournal {
     }
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+        let hook = self.database.lock().before_append.clone();
+        hook.into_iter().for_each(|hook| hook(row));
         let mut database = self.database.lock();
         let fault = database.begin_call(self.is_unaffected, &mut self.promotions);
         let appended = match fault {

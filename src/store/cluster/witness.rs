@@ -32,6 +32,12 @@ impl Mirror {
         self.witness.lock().missing.as_deref().map(advice)
     }
 
+    /// Whether the last check has missed the manifest. A follower can test that too, but not the leader's last upload.
+    pub fn lacks_manifest(&self) -> bool {
+        let manifest = self.last_checkpoint_at().map(|at| self.bucket.checkpoint_name(&at));
+        manifest.is_some() && self.witness.lock().missing == manifest
+    }
+
     /// Fails unless the bucket has the last checkpoint's manifest and the last upload.
     pub fn check_bucket(&self) -> Result<(), Unavailable> {
         let missing = self.find_missing()?;
@@ -47,6 +53,12 @@ impl Mirror {
     /// The same for a reader, which has missed an object. It changes nothing, so followers can use it.
     pub(super) fn check_bucket_for_read(&self) -> Result<(), Unavailable> {
         self.find_missing()?.map_or(Ok(()), |name| Err(Unavailable::new(advice(&name))))
+    }
+
+    /// Fails unless a follower could take a checkpoint. A bucket that can only be read does not count.
+    pub fn probe_bucket(&self) -> Result<(), Unavailable> {
+        self.check_bucket_for_read()?;
+        self.bucket.probe(self.setup.node)
     }
 
     /// Runs an upload, and fails if it may have gone to another bucket.

@@ -22,6 +22,8 @@ use crate::store::StoreError;
 
 /// A group holds this much, or one larger entry. Larger groups are no faster, and keep small ones waiting.
 pub(super) const GROUP_BYTES: usize = if IS_SMALL { 2_000 } else { 1 << 20 };
+/// Followers wait for a larger entry for as long as it takes at this rate.
+const SLOWEST_BYTES_PER_MS: u64 = if IS_SMALL { 16 } else { 1 << 10 };
 const LONGEST_PAUSE_MS: u64 = 250;
 pub const DEPOSED: &str = "another broker has taken over";
 
@@ -161,6 +163,8 @@ pub struct Writer {
     rules_group: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
+    /// Until when the append in flight may take, if it is of a large entry.
+    sending_until_mono_ms: AtomicI64,
     journal_bytes: AtomicU64,
     appended_bytes: AtomicU64,
     outage: Mutex<Option<String>>,
@@ -235,6 +239,7 @@ impl Writer {
             confirmed: AtomicI64::new(at.number),
             rules_group: AtomicI64::new(at.number),
             renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
+            sending_until_mono_ms: AtomicI64::new(i64::MIN),
             journal_bytes: AtomicU64::new(0),
             appended_bytes: AtomicU64::new(0),
             outage: Mutex::new(None),
@@ -285,7 +290,13 @@ impl Writer {
         }
         let row = self.form(appender);
         let bytes = row.body.len() as u64;
-        if !appender.chain.append(row)? {
+        if bytes > 2 * GROUP_BYTES as u64 {
+            let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / SLOWEST_BYTES_PER_MS);
+            self.sending_until_mono_ms.store(until_mono_ms, Ordering::Relaxed);
+        }
+        let appended = appender.chain.append(row);
+        self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
+        if !appended? {
             return Err(Unavailable::new("the journal does not end with this broker's last group".to_owned()));
         }
         if bytes >= GROUP_BYTES as u64 / 2 {
@@ -486,6 +497,11 @@ impl Writer {
     /// When the last successful append began. Nobody has taken over before then.
     pub fn renewed_mono_ms(&self) -> i64 {
         self.renewed_mono_ms.load(Ordering::Relaxed)
+    }
+
+    /// Whether a large entry is on its way. A follower that took over now would meet the same entry.
+    pub fn is_sending(&self) -> bool {
+        self.mirror.now().mono_ms < self.sending_until_mono_ms.load(Ordering::Relaxed)
     }
 
     /// Why the last append has failed, if it has.

@@ -1,0 +1,73 @@
+//! Finds out whether only the leader has lost the bucket, so that it can make way for a follower that has it.
+//!
+//! The leader's signs of life test its own access. While its row says that they fail, the followers test theirs.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::{BucketAccess, Description, Membership, Standing, View};
+use crate::store::cluster::Mirror;
+
+const POLL_MS: u64 = 100;
+const PROBE_MS: u64 = 1_000;
+
+/// What a leader's signs have shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum BucketLoss {
+    #[default]
+    None,
+    /// The bucket may be away for all.
+    Seen,
+    /// A sign has failed that began after a follower had reached the bucket.
+    Alone,
+}
+
+/// Whether a follower could lead at once, with the bucket.
+pub(super) fn has_successor(view: &View) -> bool {
+    let is_able =
+        |it: &Description| it.condition.standing == Standing::Warm && it.condition.bucket == BucketAccess::Works;
+    view.followers().any(|(member, _)| is_able(member))
+}
+
+/// The outcome of a broker's last test, whose changes are logged.
+#[derive(Default)]
+pub(super) struct BucketOutage(Mutex<Option<String>>);
+
+impl BucketOutage {
+    pub(super) fn set(&self, outage: Option<String>) {
+        match (std::mem::replace(&mut *self.0.lock(), outage.clone()), outage) {
+            (None, Some(why)) => tracing::warn!(why, "the bucket is away"),
+            (Some(_), None) => tracing::info!("the bucket is back"),
+            (None, None) | (Some(_), Some(_)) => {}
+        }
+    }
+
+    pub(super) fn why(&self) -> Option<String> {
+        self.0.lock().clone()
+    }
+}
+
+/// A follower's tests.
+pub struct BucketProbe {
+    mirror: Arc<Mirror>,
+    membership: Arc<Membership>,
+}
+
+impl BucketProbe {
+    pub fn new(mirror: Arc<Mirror>, membership: Arc<Membership>) -> Self {
+        Self { mirror, membership }
+    }
+
+    /// Returns the pause before the next step.
+    pub fn step(&self) -> u64 {
+        let is_asked = self.membership.view().leader().is_some_and(|it| it.condition.bucket == BucketAccess::Fails);
+        if is_asked || self.membership.bucket_access() == BucketAccess::Fails {
+            self.membership.set_probed(Some(self.mirror.probe_bucket().map_err(|error| error.why)));
+            PROBE_MS
+        } else {
+            self.membership.set_probed(None);
+            POLL_MS
+        }
+    }
+}
