@@ -68,6 +68,11 @@ fn old_primary_returns() {
         assert_eq!(connection(&servers).bounds().unwrap().last, last);
         assert_eq!(Database::new(&servers.url(), None).unwrap().inspect().unwrap().host, servers.standby().host());
     }
+    let mut leader = connection(&servers);
+    let last = append(&mut *leader, last, 0);
+    servers.standby().stop();
+    assert_says(leader.contains(last), &["closed the connection"]);
+    assert_says(leader.contains(last), &["is an old primary", "refuses connections"]);
 }
 
 fn claim_on_old_primary() {

@@ -23,7 +23,7 @@ use crate::store::cluster::backend::Unavailable;
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
-/// The least time between two checks whether the connected server can still commit.
+/// The least time between two checks or two comparisons of the servers.
 const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Connector {
@@ -32,12 +32,13 @@ pub(super) struct Connector {
     connection: Option<Connection>,
     /// When the server was last checked, or connected to.
     checked_at: Option<Instant>,
+    compared_at: Option<Instant>,
     runtime: Option<Runtime>,
 }
 
 impl Connector {
     pub(super) fn new(address: Arc<Address>, chosen: Arc<Chosen>) -> Self {
-        Self { address, chosen, connection: None, checked_at: None, runtime: None }
+        Self { address, chosen, connection: None, checked_at: None, compared_at: None, runtime: None }
     }
 
     /// Runs `work` on the calling thread. Any failure closes the connection. A change of the server is a failure too,
@@ -69,17 +70,21 @@ impl Connector {
 
     /// Call this before a take-over. The journal may only look silent, because it goes on on another of the hosts.
     pub(super) fn compare_hosts(&mut self) {
-        if self.address.hosts.len() > 1 {
+        if self.address.hosts.len() > 1 && self.compared_at.is_none_or(|at| at.elapsed() >= CHECK_PAUSE) {
             self.choose_again();
+            self.compared_at = Some(Instant::now());
         }
+    }
+
+    pub(super) fn note_group(&self, number: i64) {
+        self.chosen.note_group(number);
     }
 
     /// If another server is better, the next call of every connection fails.
     fn choose_again(&self) {
         let (Some(runtime), Some(_)) = (&self.runtime, &self.connection) else { return };
-        match runtime.block_on(Box::pin(primary::find(&self.address, Wanted::Writable))) {
-            Ok(found) => self.chosen.set(&found.session.server),
-            Err(why) => tracing::debug!(%why, "the connection stays with its server"),
+        if let Err(why) = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, Wanted::Writable))) {
+            tracing::debug!(%why, "the connection stays with its server");
         }
     }
 
@@ -91,8 +96,7 @@ impl Connector {
         let connection = match &mut self.connection {
             Some(connection) => connection,
             none => {
-                let found = runtime.block_on(Box::pin(primary::find(&self.address, wanted)))?;
-                self.chosen.set(&found.session.server);
+                let found = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, wanted)))?;
                 self.checked_at = Some(Instant::now());
                 none.insert(found)
             }

@@ -29,6 +29,7 @@ pub(super) enum Failure {
     Unconfirmed,
     /// This process has found the journal on another server.
     LeftBehind,
+    OldPrimary,
 }
 
 const NO_CLUSTER: &str = "holds no cluster";
@@ -54,7 +55,9 @@ impl Failure {
             Self::Library(error) => outage_of_library(error),
             Self::Socket(error) => outage_of_socket(error),
             // During a fail-over, no server is a writable primary.
-            Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly | Self::LeftBehind => Outage::Unreachable,
+            Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly | Self::LeftBehind | Self::OldPrimary => {
+                Outage::Unreachable
+            }
             Self::Unconfirmed => Outage::Busy,
             Self::NotPostgres
             | Self::NoTls
@@ -86,6 +89,9 @@ impl Failure {
                 "has version {version} of the schema oncelog, but this release knows only version {SCHEMA_VERSION}"
             ),
             Self::LeftBehind => "has been restarted, or replaced by another server".to_owned(),
+            Self::OldPrimary => {
+                "is an old primary, which the journal has left: stop it, or make it a standby".to_owned()
+            }
             Self::NoCluster => NO_CLUSTER.to_owned(),
             Self::Unconfirmed => "warned during a commit, which its standby may therefore lack".to_owned(),
         }

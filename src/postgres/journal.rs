@@ -63,6 +63,7 @@ impl SharedJournal for Journal {
         if row.at.writer != after.writer {
             self.0.compare_hosts();
         }
+        self.0.note_group(after.number);
         self.call(async |session| {
             let (query, body) = (Query::Append(Table::of_lap(after.lap)), Unlogged(&row.body));
             Ok(session.commit(query, &[&after.number, &after.writer, &row.at.writer, &row.at.lap, &body]).await? == 1)
@@ -70,6 +71,7 @@ impl SharedJournal for Journal {
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+        self.0.note_group(after.number);
         self.call(async |session| {
             let statement = session.statement(Query::Read(Table::of_lap(after.lap))).await?;
             let mut found = pin!(session.client.query_raw(&statement, [after.number]).await?);

@@ -3,6 +3,7 @@
 //! After a fail-over the old primary may run on, or come back. It still calls itself a primary, and takes every call except
 //! a commit that waits for a standby. So all hosts are asked, and the writable ones are compared.
 
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -29,15 +30,32 @@ pub(super) enum Wanted {
 
 /// The server that a process has found last. All its connections follow it there.
 #[derive(Default)]
-pub(super) struct Chosen(Mutex<String>);
+pub(super) struct Chosen {
+    started: Mutex<String>,
+    timeline: AtomicI64,
+    /// The highest number of a group that the process has appended or read.
+    last: AtomicI64,
+}
 
 impl Chosen {
-    pub(super) fn set(&self, server: &Server) {
-        self.0.lock().clone_from(&server.started);
+    pub(super) fn is(&self, server: &Server) -> bool {
+        *self.started.lock() == server.started
     }
 
-    pub(super) fn is(&self, server: &Server) -> bool {
-        *self.0.lock() == server.started
+    pub(super) fn note_group(&self, number: i64) {
+        self.last.fetch_max(number, Ordering::Relaxed);
+    }
+
+    /// Whether that is an old primary, which answers alone because the new one is away or slow.
+    fn has_left(&self, server: Progress) -> bool {
+        server.timeline < self.timeline.load(Ordering::Relaxed)
+            && server.last.is_some_and(|last| last <= self.last.load(Ordering::Relaxed))
+    }
+
+    fn choose(&self, connection: Connection, progress: Option<Progress>) -> Connection {
+        self.started.lock().clone_from(&connection.session.server.started);
+        self.timeline.store(progress.map_or(0, |progress| progress.timeline), Ordering::Relaxed);
+        connection
     }
 }
 
@@ -76,7 +94,11 @@ pub(super) async fn is_stalled(session: &mut Session) -> Result<bool, Failure> {
 }
 
 async fn progress(session: &mut Session) -> Result<Progress, Failure> {
-    let timeline = session.one(Query::Timeline, &[]).await?.try_get(0)?;
+    let timeline = match session.one(Query::Timeline, &[]).await {
+        // A service with its own storage may have no WAL files to name. It never has two primaries.
+        Err(Failure::Library(error)) if error.code().is_some() => 0,
+        row => row?.try_get(0)?,
+    };
     let ends = if session.identity().await?.is_some() { session.rows(Query::Bounds, &[]).await? } else { Vec::new() };
     let last = ends.last().map(|row| row.try_get(0)).transpose()?;
     Ok(Progress { timeline, last, is_stalled: is_stalled(session).await? })
@@ -119,16 +141,16 @@ async fn ask_all(address: &Address) -> Vec<(&Host, Answer)> {
     answers.into_iter().map(|(_, host, answer)| (host, answer)).collect()
 }
 
-pub(super) async fn find(address: &Address, wanted: Wanted) -> Result<Connection, Unavailable> {
+pub(super) async fn find(address: &Address, chosen: &Chosen, wanted: Wanted) -> Result<Connection, Unavailable> {
     let answers = ask_all(address).await;
-    let has_rivals = answers.iter().filter(|(_, answer)| matches!(answer, Answer::Writable(_))).count() > 1;
     let mut best: Option<(Progress, Connection)> = None;
     let mut readable = None;
     let mut failures = Vec::new();
     for (host, answer) in answers {
         match answer {
-            Answer::Writable(connection) if !has_rivals => return Ok(connection),
+            Answer::Writable(connection) if address.hosts.len() == 1 => return Ok(chosen.choose(connection, None)),
             Answer::Writable(mut connection) => match connection.run(progress).await {
+                Ok(own) if chosen.has_left(own) => failures.push((host, Failure::OldPrimary)),
                 Ok(own) if best.as_ref().is_none_or(|(other, _)| own.beats(*other)) => best = Some((own, connection)),
                 Ok(_) => {}
                 Err(failure) => failures.push((host, failure)),
@@ -141,7 +163,10 @@ pub(super) async fn find(address: &Address, wanted: Wanted) -> Result<Connection
         }
     }
     let second_best = readable.filter(|_| wanted == Wanted::PreferablyWritable);
-    best.map(|(_, connection)| connection).or(second_best).ok_or_else(|| unavailable(address, &failures))
+    let best = best.map(|(progress, connection)| (Some(progress), connection));
+    let (progress, connection) =
+        best.or(second_best.map(|connection| (None, connection))).ok_or_else(|| unavailable(address, &failures))?;
+    Ok(chosen.choose(connection, progress))
 }
 
 fn unavailable(address: &Address, failures: &[(&Host, Failure)]) -> Unavailable {
