@@ -12,12 +12,13 @@ use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::connections::{self, Listening, Remote};
 use super::console::{Console, guard, port as console};
 use super::{ApiError, admin};
 use crate::auth::tls::Acceptor;
-use crate::config::Config;
+use crate::config::{ClientAuth, Config};
 use crate::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
 use crate::runtime::cluster::{Lead, Login};
 
@@ -147,10 +148,31 @@ impl MemberPorts {
 
     async fn reach(&self, port: HttpPort, Remote { address, certificate }: &Remote) -> Result<Reached, String> {
         self.dialer.membership.outage().map_or(Ok(()), Err)?;
-        let membership = &self.dialer.membership;
-        let is_valid = || membership.is_login_valid_at(membership.lead(), Login::ADMIN_PORT, Login::CERTIFICATE);
-        let client = HttpClient { port, address: *address, certificate: certificate.clone().filter(|_| is_valid()) };
-        self.dialer.reach(&Hello::Http(client), Dialer::deadline()).await
+        let admits = |lead, credential| self.dialer.membership.is_login_valid_at(lead, Login::ADMIN_PORT, credential);
+        // Only a leader that would have taken the certificate is told of it. It may not be known yet who leads.
+        let vouched = |lead| certificate.clone().filter(|_| admits(lead, Login::CERTIFICATE));
+        let deadline = Dialer::deadline();
+        while Instant::now() < deadline {
+            let sent = vouched(self.dialer.membership.lead());
+            let hello = Hello::Http(HttpClient { port, address: *address, certificate: sent.clone() });
+            let tunnel = match self.dialer.reach(&hello, deadline).await? {
+                Reached::Leader(tunnel) if sent != vouched(tunnel.lead) => continue,
+                Reached::Leader(tunnel) => tunnel,
+                Reached::Itself => return Ok(Reached::Itself),
+            };
+            // Where both ports require a certificate, one that names no user may still come with a token.
+            let has_shown_one =
+                sent.is_some() || self.requires_certificate() && admits(tunnel.lead, Login::CERTIFICATE);
+            if port == HttpPort::Admin && !has_shown_one && !admits(tunnel.lead, Login::ANONYMOUS) {
+                return Err("the leader's admin port takes other client certificates: see admin.client_auth".to_owned());
+            }
+            return Ok(Reached::Leader(tunnel));
+        }
+        Err("the leader has changed while the request was held".to_owned())
+    }
+
+    fn requires_certificate(&self) -> bool {
+        self.config.admin.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required)
     }
 
     /// The tunnel closes when the response is dropped, or when another broker leads.
