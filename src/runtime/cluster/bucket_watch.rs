@@ -23,10 +23,9 @@ pub(super) enum BucketLoss {
     Alone,
 }
 
-/// Whether a follower could lead at once, with the bucket.
-pub(super) fn has_successor(view: &View) -> bool {
-    let is_able =
-        |it: &Description| it.condition.standing == Standing::Warm && it.condition.bucket == BucketAccess::Works;
+/// Whether a follower of at least this standing has the bucket.
+pub(super) fn has_successor(view: &View, least: Standing) -> bool {
+    let is_able = |it: &Description| it.condition.standing >= least && it.condition.bucket == BucketAccess::Works;
     view.followers().any(|(member, _)| is_able(member))
 }
 

@@ -18,7 +18,7 @@ use crate::runtime::broker::Broker;
 use crate::runtime::messages::Command;
 use crate::store::StoreError;
 use crate::store::cluster::Writer;
-use crate::store::cluster::backend::{Roster, Unavailable};
+use crate::store::cluster::backend::{MEMBER_MS, Roster, Unavailable};
 use crate::store::cluster::members::{Condition, stopped_since};
 
 /// The pause between announcements while somebody waits for the roster.
@@ -52,6 +52,23 @@ impl Upkeep {
     }
 }
 
+/// All rows expire during an outage of the database. The members need a moment to renew them afterwards.
+#[derive(Default)]
+struct RosterGaps {
+    last_read_mono_ms: Option<i64>,
+    whole_from_mono_ms: Option<i64>,
+}
+
+impl RosterGaps {
+    /// Returns whether every member that lives has had the time to be in this roster.
+    fn note_roster(&mut self, mono_ms: i64) -> bool {
+        if self.last_read_mono_ms.replace(mono_ms).is_some_and(|last_ms| mono_ms - last_ms > MEMBER_MS / 2) {
+            self.whole_from_mono_ms = Some(mono_ms + 2 * MEMBER_MS);
+        }
+        self.whole_from_mono_ms.is_none_or(|from_ms| mono_ms >= from_ms)
+    }
+}
+
 pub struct Leadership {
     pub writer: Arc<Writer>,
     pub membership: Arc<Membership>,
@@ -69,6 +86,7 @@ pub struct Leadership {
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
     roster_wanted: Condvar,
+    roster_gaps: Mutex<RosterGaps>,
     to_unregister: Mutex<SortedSet<i32>>,
     bucket_loss: Mutex<BucketLoss>,
     handover: Notify,
@@ -94,6 +112,7 @@ impl Leadership {
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
+            roster_gaps: Mutex::default(),
             to_unregister: Mutex::default(),
             bucket_loss: Mutex::default(),
             handover: Notify::new(),
@@ -186,11 +205,12 @@ impl Leadership {
         let (stored, own) = (self.writer.mirror().strictness(), self.membership.settings().strictness);
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
         let least = of_members.iter().copied().fold(own, Ord::min);
+        let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.mirror().now().mono_ms);
         if own < stored {
             let change = "the cluster enforces ACLs less strictly from now on, as cluster.relax_acls allows";
             tracing::warn!(target: "oncelog::audit", setting = own.as_str(), "{change}");
             self.writer.set_strictness(own)
-        } else if least > stored && of_members.len() == roster.members.len() {
+        } else if is_roster_whole && least > stored && of_members.len() == roster.members.len() {
             tracing::info!(
                 setting = least.as_str(),
                 "all members enforce ACLs, so no less strict broker can lead from now on"
@@ -272,16 +292,16 @@ impl Leadership {
         *self.bucket_loss.lock() != BucketLoss::None
     }
 
-    /// Whether this leader lacks the bucket, and a follower has it. It makes sure that the bucket has not just come back for
-    /// all, unless the journal's limit is near.
+    /// Whether this leader lacks the bucket, and a follower has it. Unless the journal's limit is near, it waits for a warm
+    /// one, and makes sure that the bucket has not just come back for all.
     pub fn must_make_way(&self) -> bool {
         let loss = *self.bucket_loss.lock();
-        let is_due = match loss {
-            BucketLoss::None => false,
-            BucketLoss::Seen => self.writer.journal_bytes() > self.writer.mirror().limits().journal_bytes / 2,
-            BucketLoss::Alone => true,
-        };
-        is_due && has_successor(&self.membership.view())
+        let is_urgent = self.writer.journal_bytes() > self.writer.mirror().limits().journal_bytes / 2;
+        match loss {
+            BucketLoss::Seen | BucketLoss::Alone if is_urgent => has_successor(&self.membership.view(), Standing::Cold),
+            BucketLoss::Alone => has_successor(&self.membership.view(), Standing::Warm),
+            BucketLoss::None | BucketLoss::Seen => false,
+        }
     }
 
     pub async fn handover_requested(&self) {

@@ -237,7 +237,7 @@ impl Membership {
             // An earlier release says neither whether it enforces its ACLs, nor which topics have a raised epoch.
             Some(None) => {
                 let has_acls = self.rules().is_none_or(|rules| rules.access.acl_count() > 0);
-                (self.settings.strictness > Strictness::Off || !has_acls) && !self.logs.has_raised_epoch()
+                (self.settings.strictness == Strictness::Strict || !has_acls) && !self.logs.has_raised_epoch()
             }
         }
     }
@@ -287,6 +287,11 @@ impl Membership {
 
     /// Why the broker serves no client now.
     pub fn outage(&self) -> Option<String> {
+        let refusal = || self.unfit.lock().clone().filter(|unfit| unfit.fitness.is_refused()).map(|unfit| unfit.why);
+        self.lapse().or_else(refusal)
+    }
+
+    fn lapse(&self) -> Option<String> {
         (!self.has_lease()).then(|| format!("this broker is not up to date with the database: {}", self.status.lock()))
     }
 
@@ -303,7 +308,7 @@ impl Membership {
         // A broker that starts has no lease yet, and a new leader logs its own outages.
         let follows = |view: &View| view.is_open && matches!(view.lead, Lead::Vacant | Lead::Other(_));
         if follows(&self.view()) || self.has_lease() {
-            self.lease_alarm.log(self.outage());
+            self.lease_alarm.log(self.lapse());
         }
     }
 

@@ -68,7 +68,9 @@ impl LeaseAlarm {
     /// Logs the beginning and the end of an outage.
     fn log(&self, outage: Option<String>) {
         match (self.is_logged.swap(outage.is_some(), Ordering::Relaxed), outage) {
-            (false, Some(why)) => tracing::warn!(why, "the database is away, so this broker serves no clients"),
+            (false, Some(why)) => {
+                tracing::warn!(why, "the database is away, slow or halted, so this broker serves no clients")
+            }
             (true, None) => tracing::info!("the database is back"),
             (false, None) | (true, Some(_)) => {}
         }

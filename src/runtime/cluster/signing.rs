@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::Leadership;
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
+use super::{Leadership, Standing};
 use crate::store::cluster::{Pace, Signer};
 
 const POLL_MS: u64 = 50;
@@ -27,7 +27,7 @@ impl Signing {
         if writer.mirror().counts().last_checkpoint.is_none() {
             return POLL_MS;
         }
-        let had_successor = has_successor(&self.leadership.membership.view());
+        let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
         let signed = self.signer.sign(writer, self.leadership.is_cut_off());
         self.outage.set(signed.as_ref().err().map(ToString::to_string));
         // An empty mount point takes every sign.

@@ -163,7 +163,7 @@ pub struct Writer {
     rules_group: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
-    /// Until when the append in flight may take, if it is of a large entry.
+    /// Until when a large entry may take to be confirmed, with all attempts.
     sending_until_mono_ms: AtomicI64,
     journal_bytes: AtomicU64,
     appended_bytes: AtomicU64,
@@ -294,11 +294,10 @@ impl Writer {
             let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / SLOWEST_BYTES_PER_MS);
             self.sending_until_mono_ms.store(until_mono_ms, Ordering::Relaxed);
         }
-        let appended = appender.chain.append(row);
-        self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
-        if !appended? {
+        if !appender.chain.append(row)? {
             return Err(Unavailable::new("the journal does not end with this broker's last group".to_owned()));
         }
+        self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
         if bytes >= GROUP_BYTES as u64 / 2 {
             self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
         }
