@@ -94,8 +94,8 @@ impl CoordinatorState {
 
     /// Applies a step that brings members, metadata or assignments, if there is room for them.
     fn admit_step(&mut self, id: &GroupId, step: GroupStep) -> Result<GroupEffects, Refusal> {
-        let before = self.groups.get(id).and_then(AnyGroup::classic).map_or(0, Group::member_bytes);
-        if self.limits.classic_group_bytes.is_some_and(|most| step.next.member_bytes() > most.max(before)) {
+        let before = self.groups.get(id).and_then(AnyGroup::classic).map_or(0, Group::payload_bytes);
+        if self.limits.classic_group_bytes.is_some_and(|most| step.next.payload_bytes() > most.max(before)) {
             self.reached_limit = Some((ReachedLimit::ClassicGroupBytes, id.as_str().to_owned()));
             return Err(Refusal::PolicyViolation);
         }

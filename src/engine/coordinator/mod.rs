@@ -144,7 +144,7 @@ pub struct CoordinatorLimits {
     /// Users with a credential.
     pub users: usize,
     pub state_bytes: usize,
-    /// The members of one classic group, which are stored in one row.
+    /// The subscriptions and assignments of one classic group, which are stored in one row.
     pub classic_group_bytes: Option<usize>,
 }
 

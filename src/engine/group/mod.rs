@@ -207,9 +207,9 @@ impl Group {
         self.roster.is_empty()
     }
 
-    /// Estimates the size of its members, which a rebalance stores in one row.
-    pub fn member_bytes(&self) -> usize {
-        self.roster.bytes()
+    /// The size of all subscriptions and assignments, which a rebalance stores in one row.
+    pub fn payload_bytes(&self) -> usize {
+        self.roster.payload_bytes()
     }
 
     /// Estimates the memory of its members, of the ids that it has issued, and of its protocol type.

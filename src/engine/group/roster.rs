@@ -42,6 +42,11 @@ impl Member {
             .next_power_of_two()
     }
 
+    /// The size of its subscriptions and its assignment.
+    fn payload_bytes(&self) -> usize {
+        self.protocols.iter().map(|(_, metadata)| metadata.len()).fold(self.assignment.len(), usize::saturating_add)
+    }
+
     fn protocol_names(&self) -> SortedSet<&str> {
         self.protocols.iter().map(|(name, _)| name.as_str()).collect()
     }
@@ -74,6 +79,7 @@ pub(super) struct Roster {
     supporters: SharedMap<Arc<str>, usize>,
     /// The estimated memory of the members.
     bytes: usize,
+    payload_bytes: usize,
 }
 
 impl Roster {
@@ -85,6 +91,10 @@ impl Roster {
 
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    pub(super) fn payload_bytes(&self) -> usize {
+        self.payload_bytes
     }
 
     pub(super) fn shared(&self) -> Arc<Members> {
@@ -131,6 +141,7 @@ impl Roster {
 
     fn insert(&mut self, member: Arc<Member>) {
         self.bytes = self.bytes.saturating_add(member.bytes());
+        self.payload_bytes = self.payload_bytes.saturating_add(member.payload_bytes());
         if let Some(instance) = &member.instance {
             self.statics.insert(instance.clone(), member.id.clone());
         }
@@ -144,6 +155,7 @@ impl Roster {
     pub(super) fn remove(&mut self, id: &MemberId) {
         let Some(member) = self.members.take(id) else { return };
         self.bytes = self.bytes.saturating_sub(member.bytes());
+        self.payload_bytes = self.payload_bytes.saturating_sub(member.payload_bytes());
         if let Some(instance) = &member.instance {
             self.statics.remove(instance);
         }
@@ -166,6 +178,7 @@ impl Roster {
             }
         }
         self.bytes = self.iter().map(|member| member.bytes()).sum();
+        self.payload_bytes = self.iter().map(|member| member.payload_bytes()).sum();
     }
 
     /// Returns the longest rebalance timeout of all members (G-416).
