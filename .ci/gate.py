@@ -89,6 +89,7 @@ IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
 TESTS_IN_CLUSTER = f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"
 # These take long, and what they check hardly depends on where the data is stored.
 MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
+OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
 
@@ -128,6 +129,7 @@ STEPS = [
     Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
     Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000', ("sim-build",)),
     Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
+    Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {BROKER} --test it -- {OF_COMMANDS}"),
     Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual"),

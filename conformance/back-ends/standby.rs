@@ -48,9 +48,10 @@ fn old_primary_runs_on() {
     let (mut appends, mut control, mut follower) = (leader.journal(), leader.journal(), connection(&servers));
     reset(&mut *appends);
     assert_eq!((control.contains(START), follower.contains(START)), (Ok(true), Ok(true)));
+    let claim = append(&mut *appends, START, 0);
     servers.standby().promote();
-    assert_says(appends.append(START, &successor(START, 1, 0)), &["did not answer"]);
-    let last = append(&mut *appends, START, 0);
+    assert_says(appends.append(claim, &successor(claim, 1, 0)), &["did not answer"]);
+    let last = append(&mut *appends, claim, 0);
     assert_says(control.contains(last), &["replaced by another server"]);
     assert_eq!((control.contains(last), connection(&servers).contains(last)), (Ok(true), Ok(true)));
     assert_says(follower.announce(None, false), &["replaced by another server"]);

@@ -16,6 +16,7 @@ use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cluster::{self, MemBackEnds};
+use crate::members;
 use crate::raw::Client;
 
 /// Dropping the broker simulates a crash.
@@ -31,6 +32,8 @@ pub(crate) struct TestBroker {
     pub(crate) back_ends: MemBackEnds,
     /// The replicated disk of the last startup in cluster mode.
     cluster_disk: Arc<OnceLock<Arc<dyn Disk>>>,
+    /// The followers that `ONCELOG_TEST_CLUSTER=spread` adds.
+    readers: Vec<members::Follower>,
 }
 
 /// The built-in configuration on free ports, with this directory.
@@ -62,6 +65,9 @@ impl TestBroker {
             cluster::enable(&mut config);
             // Some tests start their only broker again without ACLs.
             config.cluster.relax_acls = true;
+            if cluster::spreads_reads() {
+                config.cluster.reads = oncelog::config::Reads::Spread;
+            }
         }
         change(&mut config);
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
@@ -74,6 +80,7 @@ impl TestBroker {
             planted: BTreeSet::new(),
             back_ends: MemBackEnds::default(),
             cluster_disk: Arc::default(),
+            readers: Vec::new(),
         };
         broker.start_again(rebuild);
         broker
@@ -96,6 +103,9 @@ impl TestBroker {
         }
         let started = self.runtime.block_on(start(self.config.clone(), parts));
         self.running = Some(started.unwrap_or_else(|error| panic!("the broker does not start: {error}")));
+        if self.config.cluster.is_enabled && cluster::spreads_reads() {
+            self.readers = members::start_readers(self);
+        }
     }
 
     /// A connection to the external listener.
@@ -141,9 +151,15 @@ impl TestBroker {
         self.broken.load(Ordering::Acquire)
     }
 
+    fn take_running(&mut self) -> Running {
+        let readers = std::mem::take(&mut self.readers);
+        members::stop_readers(self, readers);
+        self.running.take().expect("a broker that runs")
+    }
+
     /// Shuts down cleanly.
     pub(crate) fn stop(&mut self) {
-        let running = self.running.take().expect("a broker that runs");
+        let running = self.take_running();
         let stopped = self.runtime.block_on(running.stop());
         stopped.unwrap_or_else(|error| panic!("the broker does not stop in order: {error}"));
         self.check_names();
@@ -169,7 +185,7 @@ impl TestBroker {
 
     /// Simulates a crash by stopping without a flush.
     pub(crate) fn crash(&mut self) {
-        let running = self.running.take().expect("a broker that runs");
+        let running = self.take_running();
         self.runtime.block_on(running.crash());
         self.check_names();
     }

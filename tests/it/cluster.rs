@@ -1,6 +1,7 @@
 //! Cluster mode on the back ends in memory. `conformance/cluster` does the same with processes and real servers.
 //!
-//! With `ONCELOG_TEST_CLUSTER=1`, the in-process brokers of all other tests run in cluster mode too.
+//! With `ONCELOG_TEST_CLUSTER=1`, the in-process brokers of all other tests run in cluster mode too. With
+//! `spread` instead, each also has two followers and `cluster.reads = "spread"`, which is meant for the tests of commands.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -103,9 +104,13 @@ impl Timing for Hurried {
     fn pause(&self, _ms: u64) {}
 }
 
+pub(crate) fn spreads_reads() -> bool {
+    std::env::var("ONCELOG_TEST_CLUSTER").is_ok_and(|value| value == "spread")
+}
+
 pub(crate) fn is_mode_of_this_test() -> bool {
     let is_local = |name: &str| LOCAL.iter().flat_map(|(_, names)| *names).any(|local| name.starts_with(local));
-    std::env::var("ONCELOG_TEST_CLUSTER").is_ok_and(|value| value == "1")
+    std::env::var("ONCELOG_TEST_CLUSTER").is_ok_and(|value| value == "1" || value == "spread")
         && !std::thread::current().name().is_some_and(is_local)
 }
 

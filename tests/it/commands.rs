@@ -48,9 +48,12 @@ fn topics_from_their_making_to_their_end() {
     assert_eq!(told(&broker, "topic"), "there are no topics\n");
     told(&broker, "topic create payments --partitions 3 --config retention.ms=5000 --config segment.bytes=2097152");
     told(&broker, "topic create audit");
+    let replicas = if crate::cluster::spreads_reads() { 3 } else { 1 };
     assert_eq!(
         told(&broker, "topic list"),
-        "TOPIC     PARTITIONS  REPLICAS  SIZE\naudit     1           1         0\npayments  3           1         0\n"
+        format!(
+            "TOPIC     PARTITIONS  REPLICAS  SIZE\naudit     1           {replicas}         0\npayments  3           {replicas}         0\n"
+        )
     );
     let row = json!({"topic": "audit", "partitions": 1, "replicas": 1, "bytes": 0, "internal": false});
     assert_eq!(told_json(&broker, "topic list")[0], row);

@@ -1,6 +1,7 @@
 //! Several brokers with node ids of their own, on the back ends in memory: what followers answer and forward.
 
 mod capacity;
+mod failures;
 mod replicas;
 mod settings;
 
@@ -48,7 +49,7 @@ const OPERATOR: [&str; 1] = ["X-Oncelog-Operator: me"];
 /// Only a resignation ends this lease within a test, however slow the machine is.
 const LONG_LEASE_MS: i64 = 3_600_000;
 
-struct Follower {
+pub(crate) struct Follower {
     kafka: SocketAddr,
     admin: SocketAddr,
     console: SocketAddr,
@@ -67,6 +68,23 @@ fn leader(change: impl FnOnce(&mut Config)) -> TestBroker {
 
 fn follower(leader: &TestBroker, node_id: i32) -> Follower {
     follower_on(leader, node_id, leader.back_ends.connect(), |_| {})
+}
+
+/// Starts two followers that never claim the lead while the leader runs.
+pub(crate) fn start_readers(leader: &TestBroker) -> Vec<Follower> {
+    let patient = |config: &mut Config| {
+        config.cluster.lease_ms = LONG_LEASE_MS;
+        config.listeners.open(ListenerName::External).advertised.port = None;
+    };
+    [2, 3].map(|node_id| follower_on(leader, node_id, leader.back_ends.connect(), patient)).into()
+}
+
+pub(crate) fn stop_readers(leader: &TestBroker, readers: Vec<Follower>) {
+    readers.iter().for_each(|reader| reader.started.abort());
+    let is_alone = || leader.running().broker.leadership().unwrap().membership.view().members.len() == 1;
+    if !readers.is_empty() && !std::thread::panicking() {
+        eventually("a leader without followers", || is_alone().then_some(()));
+    }
 }
 
 /// Waits until the leader lists the new broker.

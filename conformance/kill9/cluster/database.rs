@@ -19,11 +19,14 @@ use crate::raw::data::produce_request;
 const NOT_LEADER: i16 = 6;
 const CUT_OFF: &str = "cut off from the database";
 
-/// Sends a record, and returns whether the connection is closed without an answer, well before a client's timeout.
+/// Sends a record, and returns whether it is refused or the connection is closed, well before a client's timeout.
 fn is_sent_away(client: &mut Client) -> bool {
     let began = now();
-    client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes())).is_err()
-        && began.elapsed() < 5 * LEASE
+    let is_turned_away = match client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes())) {
+        Ok(answer) => answer.responses[0].partition_responses[0].error_code == NOT_LEADER,
+        Err(_) => true,
+    };
+    is_turned_away && began.elapsed() < 5 * LEASE
 }
 
 /// The clients at work, a transaction that is open, and a connection to the first broker.

@@ -7,6 +7,7 @@ mod bucket;
 mod database;
 mod fixture;
 mod followers;
+mod half_dead;
 mod load;
 mod moving;
 mod network;
@@ -16,6 +17,7 @@ mod records;
 mod relay;
 mod releases;
 mod restore;
+mod rolling;
 mod settings;
 mod three;
 
@@ -51,6 +53,11 @@ const ROUNDS: &[Scenario] = &[
 const FAILURES: &[Scenario] = &[
     ("bucket-away", bucket::away),
     ("two-releases", releases::upgrade_and_roll_back),
+    ("rolling-upgrade", rolling::upgrade_and_roll_back),
+    ("mixed-settings", rolling::mixed_settings),
+    ("old-primary-runs-on", half_dead::old_primary_runs_on),
+    ("old-primary-returns", half_dead::old_primary_returns),
+    ("leader-without-bucket", half_dead::leader_without_bucket),
     ("unreachable-tunnel", followers::unreachable_tunnel),
     ("silent-database", database::silent),
     ("lost-answers", database::lost_answers),
@@ -84,15 +91,16 @@ const FAILURES: &[Scenario] = &[
 ];
 
 /// A short run plays these only if they are named, because they take minutes.
-const SLOW: [&str; 2] = ["partitions", "two-releases"];
+const SLOW: [&str; 5] = ["partitions", "two-releases", "rolling-upgrade", "mixed-settings", "old-primary-runs-on"];
 
 struct Options {
     broker: PathBuf,
     dir: PathBuf,
     /// A file system that a scenario may fill.
     small_volume: Option<PathBuf>,
-    /// The release from which the cluster is upgraded.
+    /// The releases from which the cluster is upgraded: one whose brokers have one node id, and one with three brokers.
     earlier: Option<PathBuf>,
+    earlier_cluster: Option<PathBuf>,
     /// What is missing for network namespaces, if anything.
     no_namespaces: Option<String>,
     is_short: bool,
@@ -110,6 +118,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         dir: PathBuf::new(),
         small_volume: None,
         earlier: None,
+        earlier_cluster: None,
         no_namespaces: None,
         is_short: false,
         rounds: None,
@@ -125,6 +134,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("dir") => options.dir = words.value()?.into(),
             Long("small-volume") => options.small_volume = Some(words.value()?.into()),
             Long("before") => options.earlier = Some(words.value()?.into()),
+            Long("before-three") => options.earlier_cluster = Some(words.value()?.into()),
             Long("no-namespaces") => options.no_namespaces = Some(words.value()?.string()?),
             Long("short") => options.is_short = true,
             Long("rounds") => options.rounds = Some(words.value()?.parse()?),
@@ -149,6 +159,7 @@ impl Options {
         match name {
             "full-cache" if self.small_volume.is_none() => Some("only root may mount a small volume"),
             "two-releases" if self.earlier.is_none() => Some("--before names no earlier release"),
+            "rolling-upgrade" if self.earlier_cluster.is_none() => Some("--before-three names no earlier release"),
             "partitions" => self.no_namespaces.as_deref(),
             _ => None,
         }

@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
 use oncelog::clock::Clock;
-use oncelog::config::{Config, DeclaredAcl, ListenerName, Mechanism};
+use oncelog::config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
 use oncelog::runtime::cluster::Strictness;
 use oncelog_test_support::child::{eventually, page};
 use tokio::runtime::Runtime;
@@ -15,6 +15,9 @@ use crate::raw::data::{Fetched, fetch_request};
 use crate::raw::http::request;
 use crate::raw::{Client, text};
 
+/// A secured admin port tells its reasons only to a caller on the same machine.
+const LOCAL: &str = "Host: localhost";
+
 type Change = fn(&mut Config);
 
 fn spawn(leader: &TestBroker, node_id: i32, change: impl FnOnce(&mut Config)) -> Follower {
@@ -25,13 +28,15 @@ fn spawn(leader: &TestBroker, node_id: i32, change: impl FnOnce(&mut Config)) ->
 pub(super) fn await_unready(follower: &Follower, reason: &str) {
     eventually("the admin port", || page(&follower.admin.to_string(), "/livez"));
     eventually(reason, || {
-        let answer = request(follower.admin, "GET /readyz", &[], "");
+        let answer = request(follower.admin, "GET /readyz", &[LOCAL], "");
         (answer.status == 503 && String::from_utf8_lossy(&answer.bytes()).contains(reason)).then_some(())
     });
 }
 
 fn await_warning(leader: &TestBroker, warning: &str) {
-    eventually(warning, || page(&leader.admin().to_string(), "/readyz").filter(|page| page.contains(warning)));
+    let answer = || request(leader.admin(), "GET /readyz", &[LOCAL], "");
+    eventually(warning, || String::from_utf8_lossy(&answer().bytes()).contains(warning).then_some(()));
+    assert_eq!(answer().status, 200);
 }
 
 fn strictness(leader: &TestBroker) -> Strictness {
@@ -56,7 +61,7 @@ fn a_lax_broker_neither_serves_nor_leads_until_it_is_told_to() {
         let refused = spawn(&leader, 2, lax);
         await_unready(&refused, "cluster.relax_acls");
         await_warning(&leader, "node 2 is not ready, because it enforces ACLs less strictly");
-        assert_eq!(request(leader.admin(), "GET /v1/cluster", &[], "").json()["members"][1]["state"], "refused");
+        assert_eq!(request(leader.admin(), "GET /v1/cluster", &[LOCAL], "").json()["members"][1]["state"], "refused");
         leader.stop();
 
         // The lead has been vacant for the first one all the time that the second takes to start.
@@ -142,6 +147,20 @@ fn a_follower_passes_on_only_the_logins_that_the_leader_would_accept() {
         assert!(of_follower.is_empty() || log_in(&mut client, "secret") == Some(0));
         let answer = client.try_call(9, &MetadataRequest::default());
         assert_eq!(answer.is_ok(), is_passed_on, "{of_leader:?} {of_follower:?}");
+    }
+}
+
+#[test]
+fn a_follower_is_no_way_around_the_certificate_that_the_leaders_admin_port_requires() {
+    for (client_auth, status) in [(ClientAuth::Required, 503), (ClientAuth::Requested, 200)] {
+        let leader = leader(|config| {
+            config.dev_certs = Some(Vec::new());
+            config.admin.tls = Some(Tls { client_auth, ..Tls::dev(&config.data_dir) });
+        });
+        let plain = |config: &mut Config| (config.dev_certs, config.admin.tls) = (None, None);
+        let follower = follower_on(&leader, 2, leader.back_ends.connect(), plain);
+        assert_eq!(request(follower.admin, "GET /v1/transactions", &[LOCAL], "").status, status);
+        assert!(page(&follower.admin.to_string(), "/readyz").unwrap().contains("differ in admin.client_auth"));
     }
 }
 

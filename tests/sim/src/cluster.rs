@@ -3,7 +3,8 @@
 //! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
-//! leases, warming and formats, and `strictness.rs` mixed settings. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
+//! leases, warming and formats. `strictness.rs` tests mixed settings, and `making_way.rs` a leader that lacks the bucket or
+//! sends a large entry. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod answers;
 pub mod buckets;
@@ -11,6 +12,7 @@ mod copies;
 pub mod deletions;
 pub mod files;
 pub mod losses;
+mod making_way;
 pub mod members;
 mod moving;
 mod process;

@@ -19,7 +19,7 @@ use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Command, Reply};
 use crate::store::StoreError;
-use crate::store::cluster::backend::{MEMBER_MS, SharedJournal};
+use crate::store::cluster::backend::MEMBER_MS;
 use crate::store::cluster::{Claimed, FORMAT, Follower, Warmer};
 
 const TICK_MS: i64 = 100;
@@ -44,6 +44,7 @@ pub fn run(seed: u64) -> usize {
     formats(seed);
     lingering(seed);
     super::strictness::run(seed);
+    super::making_way::run(seed);
     leases(seed)
 }
 

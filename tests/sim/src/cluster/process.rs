@@ -66,6 +66,8 @@ struct Life {
     highest: i64,
     entries: usize,
     before_bounds: Option<Box<dyn FnOnce() + Send>>,
+    before_append: Option<Box<dyn FnOnce() + Send>>,
+    lacks_bucket: bool,
 }
 
 impl Process {
@@ -124,6 +126,15 @@ impl Process {
         self.life.lock().before_bounds = Some(Box::new(act));
     }
 
+    /// Lets time pass while this process's next group is on its way.
+    pub(super) fn before_append(&self, act: impl FnOnce() + Send + 'static) {
+        self.life.lock().before_append = Some(Box::new(act));
+    }
+
+    pub(super) fn set_bucket_away(&self, is_away: bool) {
+        self.life.lock().lacks_bucket = is_away;
+    }
+
     /// The number of entries that it has appended as the leader.
     pub fn entries(&self) -> usize {
         self.life.lock().entries
@@ -132,7 +143,8 @@ impl Process {
     /// The rules for the cache's disk also strike the bucket, so that checks can suspend the faults of both.
     fn bucket(&self) -> Result<&MemObjects, Unavailable> {
         let struck = self.cache.faults().check(Operation::Read, Path::new("bucket"));
-        struck.map(|()| &self.objects).map_err(|_| Unavailable::new("the bucket does not answer".to_owned()))
+        let answers = struck.is_ok() && !self.life.lock().lacks_bucket;
+        answers.then_some(&self.objects).ok_or_else(|| Unavailable::new("the bucket does not answer".to_owned()))
     }
 }
 
@@ -150,6 +162,8 @@ impl SharedJournal for Process {
     }
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+        let act = self.life.lock().before_append.take();
+        act.into_iter().for_each(|act| act());
         let mut life = self.life.lock();
         let Some(writer) = life.writer.upgrade().filter(|_| row.at.number > life.highest) else {
             return self.journal.append(after, row);

@@ -41,6 +41,9 @@ pub(super) fn run(seed: u64) {
     for _ in 0..400 {
         world.cluster.inject_faults();
         roles = world.tick(roles, None);
+        if world.cluster.dice.once_in(40) {
+            roles = world.outage(roles);
+        }
         if world.cluster.dice.once_in(150) {
             roles = world.restore(roles);
         }
@@ -49,7 +52,7 @@ pub(super) fn run(seed: u64) {
     // Once only strict brokers run, the cluster is strict.
     world.cluster.calm();
     roles = world.restore(roles);
-    for _ in 0..(2 * MEMBER_MS + 4 * LEASE_MS) / TICK_MS {
+    for _ in 0..(4 * MEMBER_MS + 4 * LEASE_MS) / TICK_MS {
         roles = world.tick(roles, Some(Strictness::Strict));
     }
     assert_eq!(world.confirmed, Strictness::Strict, "the cluster does not become as strict as its members");
@@ -72,6 +75,23 @@ impl World {
                 Role::Leads(leadership) => self.lead(leadership, dies),
             }
         })
+    }
+
+    /// All rows expire, and the leader is the first to reach the database again.
+    fn outage(&mut self, roles: [Role; 3]) -> [Role; 3] {
+        let has_announced = |role: &Role| matches!(role, Role::Leads(it) if !it.membership.view().members.is_empty());
+        if !roles.iter().any(has_announced) {
+            return roles;
+        }
+        self.now = Now { mono_ms: self.now.mono_ms + 2 * MEMBER_MS, wall_ms: self.now.wall_ms + 2 * MEMBER_MS };
+        self.cluster.set_time(self.now);
+        for role in roles.iter().filter(|role| has_announced(role)) {
+            let Role::Leads(leadership) = role else { continue };
+            let before = leadership.writer.mirror().strictness();
+            drop(leadership.announce(&self.metrics));
+            assert!(leadership.writer.mirror().strictness() <= before, "members are shut out after an outage");
+        }
+        roles
     }
 
     fn start(&mut self, node: i32, only: Option<Strictness>) -> Role {

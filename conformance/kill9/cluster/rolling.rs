@@ -1,0 +1,90 @@
+//! Three brokers are restarted one at a time with other settings or another release, while the clients work.
+
+use std::time::Duration;
+
+use super::fixture::Cluster;
+use super::load::Load;
+use super::node::Node;
+use super::three::ALL;
+use super::wait;
+
+const DIFFERS: &str = "the members differ in";
+
+/// A transaction stays open during each restart. `mixed` runs after the first.
+#[track_caller]
+fn roll(cluster: &mut Cluster<'_>, load: &mut Load, change: &dyn Fn(&mut Node), mixed: &dyn Fn(&mut Cluster<'_>)) {
+    for node in ALL {
+        let open = cluster.pairs.begin();
+        load.burst(Duration::from_millis(300));
+        cluster.nodes[node].process.terminate().unwrap();
+        change(&mut cluster.nodes[node]);
+        cluster.nodes[node].process.spawn();
+        cluster.await_three();
+        if node == 0 {
+            mixed(cluster);
+        }
+        cluster.pairs.commit(&open);
+        load.work();
+        load.check();
+        cluster.pairs.check();
+    }
+}
+
+fn await_agreement(cluster: &mut Cluster<'_>) {
+    wait("members that agree", || cluster.nodes.iter().all(|node| node.metric("differences") == 0.0));
+}
+
+/// ACLs are switched on and off again, and other settings change on the way.
+pub(super) fn mixed_settings(cluster: &mut Cluster<'_>) {
+    cluster.make_three(None);
+    cluster.start_three();
+    let mut load = Load::start(cluster.run);
+    let stricter = |node: &mut Node| {
+        node.process.set("ONCELOG_ACL__ENABLED", "true");
+        node.process.set("ONCELOG_ACL__SUPER_USERS", "User:ANONYMOUS");
+        node.process.set("ONCELOG_CLUSTER__HISTORY_MS", "120000");
+    };
+    roll(cluster, &mut load, &stricter, &|cluster| {
+        ALL.into_iter().for_each(|node| cluster.nodes[node].await_saying(DIFFERS));
+        for command in [&["cluster", "status"][..], &["doctor"]] {
+            let said = cluster.nodes[1].run(command);
+            assert!(said.stdout.contains("acl.enabled") && said.stdout.contains("cluster.history_ms"), "{said:?}");
+        }
+        assert!(cluster.nodes[1].logged(DIFFERS) > 0);
+    });
+    await_agreement(cluster);
+    wait("a strict cluster", || cluster.nodes.iter().any(|node| node.logged("all members enforce ACLs") > 0));
+
+    cluster.nodes[0].process.terminate().unwrap();
+    cluster.nodes[0].process.set("ONCELOG_ACL__ENABLED", "false");
+    cluster.nodes[0].process.spawn();
+    cluster.nodes[0].await_unready("cluster.relax_acls");
+    cluster.await_successor(0);
+    let laxer = |node: &mut Node| {
+        node.process.set("ONCELOG_ACL__ENABLED", "false");
+        node.process.set("ONCELOG_CLUSTER__RELAX_ACLS", "true");
+    };
+    roll(cluster, &mut load, &laxer, &|cluster| cluster.nodes[0].await_saying(DIFFERS));
+    await_agreement(cluster);
+    cluster.say(&load.finish());
+}
+
+/// From the first release with three brokers to this one, and back.
+pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
+    let (earlier, present) = (cluster.options.earlier_cluster.clone().unwrap(), cluster.options.broker.clone());
+    cluster.make_three(None);
+    cluster.nodes.iter_mut().for_each(|node| node.process.set_program(&earlier));
+    cluster.start_three();
+    let mut load = Load::start(cluster.run);
+    roll(cluster, &mut load, &|node| node.process.set_program(&present), &|_| {});
+    // The earlier release must start from a checkpoint of this one, with what only this one writes.
+    let leader = cluster.await_three();
+    assert_eq!(crate::raw::Client::connect(cluster.nodes[leader].process.address()).create_topic("new", 1), 0);
+    cluster.checkpoint(leader);
+    cluster.say("upgraded");
+    roll(cluster, &mut load, &|node| node.process.set_program(&earlier), &|_| {});
+    let leader = cluster.await_three();
+    let metadata = crate::raw::Client::connect(cluster.nodes[leader].process.address()).metadata(Some(&["new"]), false);
+    assert_eq!(metadata.topics[0].partitions.len(), 1);
+    cluster.say(&format!("rolled back: {}", load.finish()));
+}
