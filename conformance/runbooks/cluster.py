@@ -308,6 +308,18 @@ def leader_unreachable(stage: Stage) -> None:
     stage.clears()
 
 
+def settings_differ(stage: Stage) -> None:
+    """One of three brokers is restarted with a shorter default retention."""
+    follower = stage.service = Cluster(stage, [PATIENT], brokers=3).followers[0]
+    change(follower, "topics.retention_ms", "3600000")
+    follower.restart()
+    stage.timeout_s += stage.faster(1800)
+    stage.begins()
+    stage.fires()
+    stage.follow({"Correct the settings": lambda: change(follower, "topics.retention_ms", None)})
+    stage.clears()
+
+
 def confirms_slow(stage: Stage) -> None:
     """Another session keeps locking the journal's tables."""
     database = Cluster(stage).database
@@ -421,6 +433,7 @@ SCENES = {
     "OncelogClusterNoWarmFollower": no_warm_follower,
     "OncelogClusterFollowerNotWarm": follower_not_warm,
     "OncelogClusterLeaderUnreachable": leader_unreachable,
+    "OncelogClusterSettingsDiffer": settings_differ,
     "OncelogClusterConfirmsSlow": confirms_slow,
     "OncelogClusterNoStandby": no_standby,
     "OncelogClusterBucketFailing": bucket_failing,

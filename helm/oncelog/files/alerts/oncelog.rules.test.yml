@@ -2027,6 +2027,37 @@ tests:
         eval_time: 17m
         exp_alerts: []
 
+  - name: Settings that differ fire once for their cluster, but not during a rolling restart
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_differences{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '2x33 0x3'
+      - series: 'oncelog_cluster_differences{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '2x33 0x3'
+      - series: 'oncelog_cluster_differences{job="oncelog",instance="c",pod="c",namespace="bank"}'
+        values: '1x20 0x16'
+    alert_rule_test:
+      - alertname: OncelogClusterSettingsDiffer
+        eval_time: 29m
+        exp_alerts: []
+      - alertname: OncelogClusterSettingsDiffer
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: shop
+            exp_annotations:
+              summary: The brokers' settings differ
+              description: >-
+                The members of the cluster have disagreed for 30 minutes, so the next take-over changes who may do
+                what, or what is kept. `oncelog cluster status` names the settings.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterSettingsDiffer.md
+      - alertname: OncelogClusterSettingsDiffer
+        eval_time: 35m
+        exp_alerts: []
+
   - name: >-
       A rolling upgrade of three brokers that moves the lead three times fires nothing. The last values of each leader
       look bad, and its successor has none of these problems

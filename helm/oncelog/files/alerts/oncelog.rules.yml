@@ -706,6 +706,19 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterLeaderUnreachable.md
 
+      - alert: OncelogClusterSettingsDiffer
+        expr: max without (instance, pod) (oncelog_cluster_differences) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The brokers' settings differ
+          description: >-
+            The members of the cluster have disagreed for 30 minutes, so the next take-over changes who may do what, or
+            what is kept. `oncelog cluster status` names the settings.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterSettingsDiffer.md
+
       - alert: OncelogClusterConfirmsSlow
         expr: |-
           histogram_quantile(

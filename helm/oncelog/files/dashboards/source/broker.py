@@ -554,12 +554,14 @@ MEMBERS = [
         at=steps((1, GREEN), base=RED),
         mappings=yes_or_no(yes=GREEN, no=RED),
         spark=False,
+        width=3,
     ),
     stat(
         "Members",
         "Node ids that the leader has seen within five seconds; all selected clusters together.",
         f"sum({of_leader('members')})",
         spark=False,
+        width=3,
     ),
     stat(
         "Warm followers",
@@ -576,11 +578,20 @@ MEMBERS = [
         spark=False,
     ),
     stat(
+        "Differences",
+        "Settings in which the members differ; all selected clusters together. `oncelog cluster status` names them.",
+        f"sum({of_leader('differences')})",
+        at=steps((1, YELLOW), base=GREEN),
+        spark=False,
+        width=3,
+    ),
+    stat(
         "Format",
         "The format in which the cluster stores its data; of several clusters, the oldest. `oncelog cluster upgrade` "
         "raises it.",
         f"min({of_leader('format')})",
         spark=False,
+        width=3,
     ),
     stat(
         "Refused tunnels",
