@@ -283,14 +283,23 @@ impl Cluster {
         Box::pin(async move {
             let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
             let mut last = ClientError::Unreachable(format!("the metadata has no address for node {node}"));
-            for at in known.unwrap_or(if node == BOOTSTRAP_NODE { &self.bootstrap.addresses } else { &[] }) {
-                match self.dial_at(at).await {
+            let addresses = known.unwrap_or(if node == BOOTSTRAP_NODE { &self.bootstrap.addresses } else { &[] });
+            for (tried, at) in (1..).zip(addresses) {
+                let dialed = if tried < addresses.len() { self.dial_serving(at).await } else { self.dial_at(at).await };
+                match dialed {
                     Ok(connection) => return Ok(connection),
                     Err(failure) => last = failure,
                 }
             }
             Err(last)
         })
+    }
+
+    /// A broker that has lost its database takes connections, but answers no Metadata request.
+    async fn dial_serving(&self, at: &HostPort) -> Result<Connection, ClientError> {
+        let mut connection = self.dial_at(at).await?;
+        connection.call(1..=9, &MetadataRequest::default().with_topics(Some(Vec::new()))).await?;
+        Ok(connection)
     }
 
     async fn dial_at(&self, at: &HostPort) -> Result<Connection, ClientError> {

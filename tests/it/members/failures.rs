@@ -170,6 +170,20 @@ fn a_leader_without_its_database_tells_new_connections_to_look_elsewhere() {
 }
 
 #[test]
+fn a_command_passes_over_a_broker_without_its_database() {
+    let (lost, serving) = (leader(|config| config.cluster.lease_ms = 3_000), leader(|_| {}));
+    assert_eq!(serving.connect().create_topic("found", 1), 0);
+    cut_off(&lost);
+    let list = |bootstrap: String| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_oncelog"));
+        oncelog_test_support::child::run(command.args(["topic", "list", "--bootstrap", &bootstrap]))
+    };
+    let said = list(format!("{},{}", lost.address(), serving.address()));
+    assert!(said.code == Some(0) && said.stdout.contains("found"), "{said:?}");
+    assert!(list(lost.address().to_string()).stderr.contains("no database"));
+}
+
+#[test]
 fn a_leader_without_its_database_logs_clients_in_but_rejects_no_password() {
     let leader = leader(|config| (secure(config), config.cluster.lease_ms = 3_000).0);
     set_password(&leader, &Runtime::new().unwrap(), "right");
