@@ -51,6 +51,7 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
         ("transactions.id_expiration_ms", transactions.id_expiration_ms.to_string()),
         ("transactions.version", transactions.version.to_string()),
         ("cluster.history_ms", config.cluster.history_ms.to_string()),
+        ("cluster.relax_acls", config.cluster.relax_acls.to_string()),
         ("cluster.reads", format!("{:?}", config.cluster.reads).to_lowercase()),
     ];
     values.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()

@@ -93,7 +93,8 @@ fn the_cluster_becomes_stricter_once_all_its_live_members_are_and_stays_so() {
 #[test]
 fn other_differences_only_warn() {
     let leader = leader(|_| {});
-    let rows: [(&str, Change); 4] = [
+    let rows: [(&str, Change); 5] = [
+        ("cluster.relax_acls", |config| config.cluster.relax_acls = true),
         ("topics.retention_ms: 1000 on node 2", |config| config.topics.retention_ms = 1_000),
         ("cluster.history_ms", |config| config.cluster.history_ms *= 2),
         ("acl.super_users: 1 with the digest", |config| config.acl.super_users = vec!["User:root".to_owned()]),
