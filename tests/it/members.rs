@@ -62,6 +62,7 @@ fn leader(change: impl FnOnce(&mut Config)) -> TestBroker {
     TestBroker::with(|config| {
         enable(config);
         config.cluster.lease_ms = LONG_LEASE_MS;
+        config.cluster.relax_acls = false;
         change(config);
     })
 }

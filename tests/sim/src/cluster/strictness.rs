@@ -22,7 +22,7 @@ const LEVELS: [Strictness; 4] = [Strictness::Off, Strictness::AllowsUnlisted, St
 enum Role {
     Down,
     Follows(Box<Candidate>, Arc<Membership>, Arc<Config>),
-    Leads(Leadership),
+    Leads(Box<Leadership>),
 }
 
 struct World {
@@ -117,7 +117,7 @@ impl World {
                 assert!(own >= self.confirmed || config.cluster.relax_acls, "{own:?} leads after {:?}", self.confirmed);
                 // Its first group lowers the cluster, and may be stored although its answer is lost.
                 self.confirmed = self.confirmed.min(own);
-                Role::Leads(Leadership::new(writer, membership, &config.cluster))
+                Role::Leads(Box::new(Leadership::new(writer, membership, &config.cluster)))
             }
             Err(StoreError::Broken(_)) => Role::Down,
             Err(error) => panic!("a follower fails: {error}"),
@@ -125,7 +125,7 @@ impl World {
     }
 
     /// A leader dies right after a confirmed group, which no later one shows to be confirmed.
-    fn lead(&mut self, leadership: Leadership, dies: bool) -> Role {
+    fn lead(&mut self, leadership: Box<Leadership>, dies: bool) -> Role {
         let mirror = Arc::clone(leadership.writer.mirror());
         let before = mirror.strictness();
         if leadership.announce(&self.metrics).and_then(|()| leadership.writer.confirm()).is_err() {
@@ -146,7 +146,8 @@ impl World {
     /// Stops all brokers, and restores the cluster if its leader can take a checkpoint first.
     fn restore(&mut self, roles: [Role; 3]) -> [Role; 3] {
         for role in roles {
-            let Role::Leads(Leadership { writer, .. }) = role else { continue };
+            let Role::Leads(leadership) = role else { continue };
+            let writer = Arc::clone(&leadership.writer);
             let taken = Checkpoint::begin(&writer).and_then(|mut checkpoint| {
                 while checkpoint.step(&writer)?.is_none() {}
                 Ok(())
