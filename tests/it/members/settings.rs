@@ -95,7 +95,7 @@ fn other_differences_only_warn() {
     let leader = leader(|_| {});
     let rows: [(&str, Change); 5] = [
         ("cluster.relax_acls", |config| config.cluster.relax_acls = true),
-        ("topics.retention_ms: 1000 on node 2", |config| config.topics.retention_ms = 1_000),
+        ("topics.retention_ms: 1000 on node 3", |config| config.topics.retention_ms = 1_000),
         ("cluster.history_ms", |config| config.cluster.history_ms *= 2),
         ("acl.super_users: 1 with the digest", |config| config.acl.super_users = vec!["User:root".to_owned()]),
         ("listeners.external: PLAINTEXT (anonymous) on node", |config| {
