@@ -26,6 +26,7 @@ const URGENT_MS: u64 = 10;
 const SHOW_MS: u64 = 2;
 const NO_READERS_MS: u64 = 200;
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
+const REDIRECTING: Duration = Duration::from_secs(1);
 const UNREGISTER_WAIT: Duration = Duration::from_secs(5);
 /// How long a broker that has stopped still counts as a replica.
 pub const REGISTERED_MS: i64 = 86_400_000;
@@ -78,8 +79,6 @@ pub struct Leadership {
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     lease_alarm: LeaseAlarm,
-    /// The start of the last lease at whose end the connections were closed.
-    closed_after_mono_ms: AtomicI64,
     /// The last group of the last rescue.
     saved_group: AtomicI64,
     settling: Settling,
@@ -107,7 +106,6 @@ impl Leadership {
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             lease_alarm: LeaseAlarm::default(),
-            closed_after_mono_ms: AtomicI64::new(i64::MIN),
             saved_group: AtomicI64::new(0),
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
@@ -130,17 +128,19 @@ impl Leadership {
         self.writer.mirror().now().mono_ms.saturating_sub(self.writer.renewed_mono_ms()) > self.lease_ms
     }
 
-    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds this broker cut off.
+    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds this broker cut off. A connection that
+    /// begins during an outage gets its error codes first. It must close too, because its address may lead to the next leader.
     pub async fn cut_off(&self) -> String {
+        if self.is_cut_off() {
+            tokio::time::sleep(REDIRECTING).await;
+        }
         self.lease_alarm.reason(|| self.outage()).await
     }
 
-    /// Call this often, on a thread that never waits for the database. Connections are closed once for each lease that
-    /// passes. Those that are opened later get error codes.
+    /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
-        let renewed_mono_ms = self.writer.renewed_mono_ms();
         let is_cut_off = self.is_cut_off();
-        if is_cut_off && self.closed_after_mono_ms.swap(renewed_mono_ms, Ordering::Relaxed) != renewed_mono_ms {
+        if is_cut_off {
             self.lease_alarm.ring();
         }
         self.lease_alarm.log(is_cut_off.then(|| self.outage()).flatten());

@@ -159,14 +159,16 @@ fn a_leader_without_its_database_tells_new_connections_to_look_elsewhere() {
     assert_eq!(leader.connect().create_topic("t", 1), 0);
     let producer = leader.connect().owner("a");
     cut_off(&leader);
-    let mut client = leader.connect();
-    assert_eq!(client.api_versions().error_code, 0);
-    assert_eq!(client.end_txn("a", producer, true), NOT_COORDINATOR);
-    assert_eq!(client.heartbeat("g", &Member::default()), NOT_COORDINATOR);
-    assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER);
-    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER);
-    assert_eq!((lists(&mut client), find_coordinator(&mut client)), ([NOT_COORDINATOR; 2], (UNAVAILABLE, -1)));
-    assert!(client.try_call(9, &MetadataRequest::default()).is_err(), "it names itself as the leader");
+    assert_eq!(leader.connect().api_versions().error_code, 0);
+    assert_eq!(leader.connect().end_txn("a", producer, true), NOT_COORDINATOR);
+    assert_eq!(leader.connect().heartbeat("g", &Member::default()), NOT_COORDINATOR);
+    assert_eq!(leader.connect().fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER);
+    assert_eq!(leader.connect().produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER);
+    assert_eq!(lists(&mut leader.connect()), [NOT_COORDINATOR; 2]);
+    assert_eq!(find_coordinator(&mut leader.connect()), (UNAVAILABLE, -1));
+    assert!(leader.connect().try_call(9, &MetadataRequest::default()).is_err(), "it names itself as the leader");
+    // A client behind a shared address reaches the next leader only on a new connection.
+    assert!(leader.connect().ended().received.is_empty());
 }
 
 #[test]
