@@ -55,7 +55,7 @@ fn topics_from_their_making_to_their_end() {
             "TOPIC     PARTITIONS  REPLICAS  SIZE\naudit     1           {replicas}         0\npayments  3           {replicas}         0\n"
         )
     );
-    let row = json!({"topic": "audit", "partitions": 1, "replicas": 1, "bytes": 0, "internal": false});
+    let row = json!({"topic": "audit", "partitions": 1, "replicas": replicas, "bytes": 0, "internal": false});
     assert_eq!(told_json(&broker, "topic list")[0], row);
 
     let mut client = broker.connect();
