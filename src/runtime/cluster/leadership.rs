@@ -97,6 +97,8 @@ impl Leadership {
     pub fn new(writer: Arc<Writer>, membership: Arc<Membership>, settings: &Cluster) -> Self {
         let (lease_ms, wants_standby) =
             (settings.lease_ms, settings.database_replication == DatabaseReplication::Standby);
+        let last_read_mono_ms = Some(writer.mirror().now().mono_ms);
+        let roster_gaps = Mutex::new(RosterGaps { last_read_mono_ms, ..RosterGaps::default() });
         Self {
             writer,
             membership,
@@ -110,7 +112,7 @@ impl Leadership {
             settling: Settling::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
-            roster_gaps: Mutex::default(),
+            roster_gaps,
             to_unregister: Mutex::default(),
             bucket_loss: Mutex::default(),
             handover: Notify::new(),
