@@ -229,7 +229,7 @@ fn lingering(seed: u64) {
         assert_eq!(listed == [1], world.harness.now.mono_ms - began_ms < LINGER_MS, "{listed:?}");
         (0..10).for_each(|_| _ = world.tick());
     }
-    // The next leader neither lists it again, nor begins the day anew.
+    // The next leader neither lists it again, nor restarts its day of registration.
     world.skip(REGISTERED_MS / 2);
     let process = world.process(2, FORMAT);
     world.take_over(Follower::start(&process.setup()).unwrap(), process);
