@@ -28,7 +28,10 @@ pub(crate) fn all() {
     check("a canceled commit is not confirmed", || canceled_commit(&mut servers, &mut *both.journal(), Duration::ZERO));
     check("nor for a role whose defaults are all wrong", || {
         WRONG_DEFAULTS.iter().for_each(|it| drop(servers.primary.sql(&format!("ALTER ROLE oncelog SET {it}"))));
-        canceled_commit(&mut servers, &mut *both.journal(), Duration::from_millis(600));
+        let mut journal = both.journal();
+        // On a busy machine, the idle timeout can strike between the login and the statement that turns it off.
+        eventually("a connection", || journal.identity().ok());
+        canceled_commit(&mut servers, &mut *journal, Duration::from_millis(600));
         servers.primary.sql("ALTER ROLE oncelog RESET ALL");
     });
     check("a stalled commit is given up, and not canceled", || stalled_commit(&mut servers, &mut *both.journal()));
