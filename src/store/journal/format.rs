@@ -2,7 +2,6 @@
 
 use bytes::{Buf, BufMut};
 
-use super::sum::GroupSum;
 use crate::engine::PartitionId;
 use crate::engine::batch::{AssignedBatch, Pieces};
 use crate::engine::fields::Reader;
@@ -51,8 +50,7 @@ pub(super) struct GroupHeader {
 pub trait Content {
     fn size(&self) -> usize;
 
-    /// `sum` covers the front of `out`, and may be advanced.
-    fn copy_to(&self, out: &mut Vec<u8>, sum: &mut GroupSum);
+    fn copy_to(&self, out: &mut Vec<u8>);
 }
 
 impl<B: AsRef<[u8]>> Content for B {
@@ -60,7 +58,7 @@ impl<B: AsRef<[u8]>> Content for B {
         self.as_ref().len()
     }
 
-    fn copy_to(&self, out: &mut Vec<u8>, _: &mut GroupSum) {
+    fn copy_to(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.as_ref());
     }
 }
@@ -79,15 +77,14 @@ impl Content for Held {
         }
     }
 
-    fn copy_to(&self, out: &mut Vec<u8>, sum: &mut GroupSum) {
+    fn copy_to(&self, out: &mut Vec<u8>) {
         match self {
             Self::Bytes(bytes) => out.extend_from_slice(bytes),
             Self::Batches { batches, .. } => {
                 for batch in batches {
-                    let (start, [head, records]) = (out.len(), batch.pieces());
+                    let [head, records] = batch.pieces();
                     out.extend_from_slice(head);
                     out.extend_from_slice(records);
-                    sum.add_batch(out, start);
                 }
             }
         }
@@ -102,17 +99,17 @@ impl<B: Content> Entry<B> {
         }
     }
 
-    fn encode(&self, out: &mut Vec<u8>, sum: &mut GroupSum) {
+    fn encode(&self, out: &mut Vec<u8>) {
         out.put_u8(if matches!(self, Self::Rows(_)) { ROWS } else { LOG });
         out.put_u32(u32::try_from(self.size() - ENTRY_HEADER_BYTES).unwrap_or(u32::MAX));
         match self {
-            Self::Rows(redo) => redo.copy_to(out, sum),
+            Self::Rows(redo) => redo.copy_to(out),
             Self::Log { part, end, batches } => {
                 out.put_i64(part.0);
                 out.put_i64(end.base);
                 out.put_u64(end.pos);
                 out.put_i64(end.offset);
-                batches.copy_to(out, sum);
+                batches.copy_to(out);
             }
         }
     }
@@ -151,9 +148,10 @@ pub(super) fn encode<'a, B: Content>(header: GroupHeader, entries: &[Entry<B>], 
     buffer.put_u32(0);
     [header.id, header.number, header.first, header.settled].into_iter().for_each(|field| buffer.put_u64(field));
     buffer.put_u32(u32::try_from(content_bytes).unwrap_or(u32::MAX));
-    let mut sum = GroupSum::from(start + 8);
-    entries.iter().for_each(|entry| entry.encode(buffer, &mut sum));
-    let checksum = sum.finish(buffer);
+    for entry in entries {
+        entry.encode(buffer);
+    }
+    let checksum = crc32c::crc32c(buffer.split_at(start + 8).1);
     buffer.split_at_mut(start + 4).1.put_u32(checksum);
     buffer.resize(start + group_bytes(content_bytes), 0);
     buffer.split_at(start).1

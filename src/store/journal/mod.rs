@@ -14,7 +14,6 @@ mod replay;
 mod reread;
 mod start;
 mod stored;
-mod sum;
 
 use std::collections::VecDeque;
 use std::path::Path;
