@@ -212,7 +212,7 @@ impl GroupCommit {
         if flushes.is_in_flight && !(is_in(Bug::SmallOvertakesLarge) && written.batches.is_some()) {
             // An entry implies that the log before it is on disk, so this append waits for the running flush.
             flushes.waiting = Some(match flushes.waiting.take() {
-                Some(before) => before.merge(written),
+                Some(before) => before.merge(written, self.storage.disk.sizes().entry_bytes),
                 None => written,
             });
             return None;

@@ -26,15 +26,15 @@ use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::ownerless::reply_gone;
 use crate::runtime::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
 use crate::runtime::partition::published::{Availability, SharedPartition};
-use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
+use crate::runtime::partition::{LIGHT_BYTES, PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::rounds::Urgency;
 use crate::runtime::router::Router;
 use crate::runtime::warnings::WarningLog;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
+use crate::store::cluster::Writer;
 use crate::store::damage_notes::{ReadAt, ReadKind};
-use crate::store::disk::Way;
-use crate::store::journal::SMALL_BYTES;
+use crate::store::disk::FlushRoute;
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 
@@ -63,7 +63,7 @@ impl Slot {
         mailbox.is_in_turn = true;
         let is_too_much = |message: &PartitionMessage| {
             bytes = bytes.saturating_add(message.light_bytes().unwrap_or(usize::MAX));
-            bytes > SMALL_BYTES
+            bytes > LIGHT_BYTES
         };
         match mailbox.messages.iter().position(is_too_much) {
             Some(count) => mailbox.messages.drain(..count).collect(),
@@ -411,7 +411,7 @@ impl Partitions {
             // A grant has no effect before the next message, so it shares that one's turn.
             return slot.mailbox.lock().push(message);
         }
-        let is_light = message.light_bytes().is_some_and(|bytes| bytes <= SMALL_BYTES);
+        let is_light = message.light_bytes().is_some_and(|bytes| bytes <= LIGHT_BYTES);
         let urgency = if is_light && message.awaits_flush() { Urgency::NextFlush } else { Urgency::Now };
         if !is_light {
             self.schedule(&slot, message);
@@ -564,10 +564,10 @@ impl Partitions {
     fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
         while let Some(flush) = next {
-            let (flush, is_sent) = match flush.job.way() {
-                Way::Flush => (flush, false),
-                Way::Sent => (flush, true),
-                Way::Bucket(file) => {
+            let (flush, is_sent) = match flush.job.route() {
+                FlushRoute::Sync => (flush, false),
+                FlushRoute::Sent => (flush, true),
+                FlushRoute::Upload(file) => {
                     match self.uploads.offer(file, (Arc::clone(slot), Box::new(flush)), self.clock.mono_ms()) {
                         Some((_, flush)) => (*flush, false),
                         None => return Ok(()),
@@ -589,8 +589,8 @@ impl Partitions {
     }
 
     /// See [`Uploads::upload_next`]. Several threads may call it.
-    pub fn upload_next(&self) {
-        self.resume(self.uploads.upload_next(&self.clock, self.settings.events.metrics()));
+    pub fn upload_next(&self, writer: &Arc<Writer>) {
+        self.resume(self.uploads.upload_next(writer, &self.clock, self.settings.events.metrics()));
     }
 
     /// See [`Uploads::give_up_late`].

@@ -132,7 +132,7 @@ impl PartitionRecovery<'_> {
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
             (part, source, shared, owner)
         };
-        for (part, source, shared, owner) in parallel::map(sources, load) {
+        for (part, source, shared, owner) in parallel::map(self.disk.sizes().threads, sources, load) {
             match owner {
                 Ok(owner) => {
                     owner.publish();

@@ -11,9 +11,6 @@ use crate::runtime::events::{Event, Events};
 use crate::runtime::fencing::Fencing;
 use crate::store::StoreError;
 
-/// A commit is made after this many rows, so that its size does not grow with the state.
-const ROWS_PER_COMMIT: usize = if cfg!(any(test, simulator)) { 3 } else { 2_000 };
-
 /// Commits rows, and returns when they are durable.
 pub type StoreRows<'a> = &'a mut dyn FnMut(&Rows) -> Result<(), StoreError>;
 
@@ -69,5 +66,5 @@ pub(super) fn fence_clients(
 }
 
 fn commit_if_large(state: &mut CoordinatorState, store: StoreRows<'_>) -> Result<(), StoreError> {
-    if state.rows().len() < ROWS_PER_COMMIT { Ok(()) } else { commit(state, store) }
+    if state.rows().len() < state.portions().rows_per_commit { Ok(()) } else { commit(state, store) }
 }

@@ -13,7 +13,7 @@ use crate::engine::log::epochs::topic_id_text;
 use crate::postgres::Database;
 use crate::runtime::cluster::RealTiming;
 use crate::store::cluster::backend::Objects;
-use crate::store::cluster::{Connect, FORMAT, Limits, Setup};
+use crate::store::cluster::{Connect, FORMAT, Limits, Setup, Sizes};
 use crate::store::disk::Disk;
 use crate::store::names::{CACHE, CHUNKS, META, root_file};
 use crate::store::os_disk::OsDisk;
@@ -75,6 +75,7 @@ impl BackEnds {
             writer: (random.as_u64_pair().1 >> 1).cast_signed().max(1),
             fresh_id: topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes())),
             limits,
+            sizes: Sizes::REAL,
             format: FORMAT,
             contact: None,
             has_download_threads: false,

@@ -161,12 +161,21 @@ impl Leader {
     }
 
     fn start_uploads(&mut self, partitions: &Arc<Partitions>) -> Result<(), StartError> {
-        let with = |step: fn(&Partitions), pause_ms: u64| {
+        for _ in 0..UPLOADS_AT_ONCE {
             let partitions = Arc::downgrade(partitions);
-            move |_: &Leadership| Ok(partitions.upgrade().map(|it| step(&it)).map_or(STALL_CHECK_MS, |()| pause_ms))
-        };
-        (0..UPLOADS_AT_ONCE).try_for_each(|_| self.repeat("uploads", with(Partitions::upload_next, 0)))?;
-        self.repeat("late-uploads", with(Partitions::give_up_late_uploads, LATE_UPLOADS_MS))
+            self.repeat("uploads", move |leadership| {
+                let Some(partitions) = partitions.upgrade() else { return Ok(STALL_CHECK_MS) };
+                partitions.upload_next(&leadership.writer);
+                Ok(0)
+            })?;
+        }
+        let partitions = Arc::downgrade(partitions);
+        self.repeat("late-uploads", move |_| {
+            if let Some(partitions) = partitions.upgrade() {
+                partitions.give_up_late_uploads();
+            }
+            Ok(LATE_UPLOADS_MS)
+        })
     }
 
     /// Runs `step` on a thread of its own, with the pause that it returns, until it fails or the lead ends.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use crate::config::{Config, Storage};
 use crate::engine::PartitionId;
 use crate::engine::catalog::{Case, Catalog, Defaults, Replication, Topic};
-use crate::engine::coordinator::CoordinatorLimits;
 use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::coordinator::{CoordinatorLimits, Portions};
 use crate::engine::log::segments::jittered_segment_ms;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
@@ -53,6 +53,7 @@ fn entry_bytes(lease_ms: i64) -> usize {
 
 pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
     CoordinatorLimits {
+        portions: Portions::default(),
         groups: config.groups.max_groups,
         transactional_ids: config.transactions.max_ids,
         acls: config.acl.max_acls,

@@ -10,15 +10,18 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::Sizes;
 use crate::known_bugs::{Bug, is_in};
 
-/// What a large append still needs in order to be durable. Only cluster mode has more than one way.
-pub enum Way {
-    Flush,
-    /// An upload or a flush has sent its bytes already.
+/// What a large append still needs in order to be durable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FlushRoute {
+    /// A call of [`File::sync_data`].
+    Sync,
+    /// Nothing, because an upload or a flush has sent its bytes already.
     Sent,
-    /// An upload, which may leave some bytes or fail. The question is asked again after it.
-    Bucket(super::cluster::BulkFile),
+    /// An upload of the file with this number, which may leave some bytes or fail. The question is asked again after it.
+    Upload(u64),
 }
 
 /// An open file. It has no cursor, so threads can share it.
@@ -74,15 +77,15 @@ pub trait File: Send + Sync {
     /// unknown, and a successful retry proves nothing.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// In cluster mode, queues the bytes below `end` for the journal and never waits for the database. Returns false if
-    /// the caller must call [`sync_data`](Self::sync_data) instead.
+    /// On a replicated disk, queues the bytes below `end` for replication, without waiting. Returns false if the caller must
+    /// call [`sync_data`](Self::sync_data) instead.
     fn send(&self, _end: u64) -> io::Result<bool> {
         Ok(false)
     }
 
     /// Says how the bytes below `end` should become durable. It never waits.
-    fn way_to(&self, _end: u64) -> Way {
-        Way::Flush
+    fn flush_route(&self, _end: u64) -> FlushRoute {
+        FlushRoute::Sync
     }
 
     /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.
@@ -109,16 +112,20 @@ pub trait Disk: Send + Sync {
     /// [`sync_dir`](Self::sync_dir).
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>>;
 
-    /// Creates a large file that is flushed only now and then. In cluster mode its bytes bypass the database, and a flush
-    /// can fail with [`Unavailable`](super::cluster::backend::Unavailable) and be repeated.
+    /// Creates a large file that is flushed only now and then. A replicated disk uploads its bytes, and a flush can then fail
+    /// with [`Unavailable`](super::error::Unavailable) and be repeated.
     fn create_bulk(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         self.create(path)
     }
 
-    /// Whether the files live in a cluster's database and bucket. Whatever was flushed is then verified against a checksum
+    /// Whether the files are kept elsewhere, and only cached here. Whatever was flushed is then verified against a checksum
     /// before it is read after a restart, so opening a log need not look for files that are cut short or outdated.
     fn is_replicated(&self) -> bool {
         false
+    }
+
+    fn sizes(&self) -> Sizes {
+        Sizes::REAL
     }
 
     fn size(&self, path: &Path) -> io::Result<u64>;
@@ -191,9 +198,6 @@ pub trait Disk: Send + Sync {
     }
 }
 
-/// With at least this many files, one flush of the whole file system is cheaper than one for each.
-const SYNC_ALL_FILES: usize = if cfg!(simulator) { 2 } else { 32 };
-
 /// How a number of files are made durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flush {
@@ -204,7 +208,7 @@ pub enum Flush {
 
 impl Flush {
     pub fn of(disk: &dyn Disk, files: usize) -> Self {
-        if files >= SYNC_ALL_FILES && disk.trusts_sync_all() { Self::Together } else { Self::Each }
+        if files >= disk.sizes().sync_all_files && disk.trusts_sync_all() { Self::Together } else { Self::Each }
     }
 }
 

@@ -4,8 +4,6 @@ use std::io;
 
 use rustix::io::Errno;
 
-use super::cluster::backend::Unavailable;
-
 /// A storage failure. It is never ignored and never reported as the client's mistake.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -71,6 +69,37 @@ fn busy(what: &str, error: &io::Error) -> Option<StoreError> {
 fn unavailable(what: &str, error: &io::Error) -> Option<StoreError> {
     let why = error.get_ref()?.downcast_ref::<Unavailable>()?;
     Some(StoreError::Busy(format!("{what}: {why}")))
+}
+
+/// A server that keeps the data did not give an answer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
+pub struct Unavailable {
+    /// One sentence that names the cause, and holds no secret.
+    pub why: String,
+    pub outage: Outage,
+}
+
+/// Whether waiting can help, the most hopeful first. A broker tries again in every case, and a command does not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outage {
+    /// The server has said that it is overloaded or starting.
+    Busy,
+    /// No server has answered. It may be restarting, or the address may be wrong.
+    Unreachable,
+    /// Somebody must correct a setting, a key or a right.
+    Lasting,
+}
+
+impl Unavailable {
+    /// An error that may pass.
+    pub fn new(why: String) -> Self {
+        Self { why, outage: Outage::Unreachable }
+    }
+
+    pub fn lasting(why: String) -> Self {
+        Self { why, outage: Outage::Lasting }
+    }
 }
 
 impl From<Unavailable> for StoreError {

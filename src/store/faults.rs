@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
+use crate::store::Sizes;
 use crate::store::disk::{Disk, File};
 
 /// A kind of disk operation that can be made to fail.
@@ -223,6 +224,10 @@ impl FaultyDisk {
 }
 
 impl Disk for FaultyDisk {
+    fn sizes(&self) -> Sizes {
+        self.inner.sizes()
+    }
+
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         self.faults.check(Operation::Open, path)?;
         Ok(self.wrap(path, self.inner.open(path)?))
@@ -328,8 +333,8 @@ struct FaultyFile {
 }
 
 impl File for FaultyFile {
-    fn way_to(&self, end: u64) -> super::disk::Way {
-        self.inner.way_to(end)
+    fn flush_route(&self, end: u64) -> super::disk::FlushRoute {
+        self.inner.flush_route(end)
     }
 
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {

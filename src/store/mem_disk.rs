@@ -34,6 +34,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use crate::store::Sizes;
 use crate::store::disk::{Disk, File, SyncAll};
 use crate::store::faults::{DiskFaults, Operation};
 use file::FileNode;
@@ -67,9 +68,14 @@ pub struct MemDisk {
     sync_all: Arc<SyncAll>,
     /// The number of power cuts so far, which serves as the boot id.
     boots: u64,
+    sizes: Option<Sizes>,
 }
 
 impl MemDisk {
+    pub fn with_sizes(sizes: Sizes) -> Self {
+        Self { sizes: Some(sizes), ..Self::default() }
+    }
+
     /// The injected faults. Unlike on a [`FaultyDisk`](crate::store::faults::FaultyDisk), a failed flush behaves as
     /// measured on Linux. The pages count as clean and read back as written, and a later flush succeeds. They are lost
     /// at the next power cut or cache eviction.
@@ -102,7 +108,13 @@ impl MemDisk {
     }
 
     fn with_tree(&self, tree: Tree) -> Self {
-        Self { tree: Arc::new(Mutex::new(tree)), capacity: self.capacity.clone(), boots: self.boots, ..Self::default() }
+        Self {
+            tree: Arc::new(Mutex::new(tree)),
+            capacity: self.capacity.clone(),
+            boots: self.boots,
+            sizes: self.sizes,
+            ..Self::default()
+        }
     }
 
     /// Whether a failed flush has lost writes that reads still return.
@@ -151,6 +163,10 @@ impl MemDisk {
 }
 
 impl Disk for MemDisk {
+    fn sizes(&self) -> Sizes {
+        self.sizes.unwrap_or(Sizes { threads: 1, ..Sizes::REAL })
+    }
+
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         self.faults.check(Operation::Open, path)?;
         let node = self.tree.lock().file_at(path)?;

@@ -20,8 +20,10 @@ pub mod os_disk;
 pub mod parallel;
 pub mod restored;
 pub mod scrub_checkpoint;
+mod sizes;
 pub mod space;
 pub mod this_boot;
 pub mod unfinished;
 
 pub use error::StoreError;
+pub use sizes::Sizes;

@@ -2,12 +2,9 @@
 
 use parking_lot::Mutex;
 
-/// Tests over the simulated disk count its operations, so there the order must be the same in every run.
-const THREADS: usize = if cfg!(any(test, simulator)) { 1 } else { 8 };
-
 /// Applies `work` to every item. The results come in no particular order.
-pub fn map<T: Send, R: Send>(items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
-    let threads = THREADS.min(items.len());
+pub fn map<T: Send, R: Send>(threads: usize, items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let threads = threads.min(items.len());
     let (items, results) = (Mutex::new(items.into_iter()), Mutex::new(Vec::new()));
     let next = || items.lock().next();
     let run = || std::iter::from_fn(next).map(&work).for_each(|result| results.lock().push(result));

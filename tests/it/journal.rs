@@ -5,7 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use oncelog::store::journal::{FILES, SMALL_BYTES, is_kept_file};
+use oncelog::store::Sizes;
+use oncelog::store::journal::{FILES, is_kept_file};
 
 use crate::process::child::{Server, eventually, run};
 use crate::process::{oncelog, serve};
@@ -82,7 +83,9 @@ fn large_and_small_transactions_share_partitions_and_survive_a_kill() {
     let is_committed = |n: &i32| n % 4 != 1;
     let work = |mut client: Client, id: &str| {
         let producer = client.owner(id);
-        for (n, bytes) in (0..30).zip([1, SMALL_BYTES, SMALL_BYTES / 2, 1, 100].into_iter().cycle()) {
+        for (n, bytes) in
+            (0..30).zip([1, Sizes::REAL.entry_bytes, Sizes::REAL.entry_bytes / 2, 1, 100].into_iter().cycle())
+        {
             let batch = Batch::transactional(producer, n, 1).values(&format!("{id}{n}"), 1);
             open(&mut client, id, producer, &batch.headed("padding", &"x".repeat(bytes)));
             client.end_txn_surely(id, producer, is_committed(&n));

@@ -12,8 +12,6 @@ use crate::engine::group::share::letters::{LetterConfig, NoTopic, Origin};
 use crate::engine::group::share::{DeadRun, Fate, Shipment, Window};
 use crate::engine::{Producer, Refusal};
 
-/// The most letters in one batch, and the most ranges, which are stored with it.
-const MAX_LETTERS: i64 = if cfg!(simulator) { 3 } else { 500 };
 const MAX_RUNS: usize = 32;
 
 /// The next letters of one window.
@@ -63,7 +61,7 @@ impl CoordinatorState {
         let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.owing.range((from, Bound::Unbounded)).find_map(|key| {
             let (window, (topic, partition)) = (self.windows.get(key)?, self.catalog().part(key.1)?);
-            let mut room = MAX_LETTERS;
+            let mut room = self.portions().letters_per_batch;
             let within = |run: DeadRun| {
                 let end = run.offsets.end.min(run.offsets.start.saturating_add(room));
                 room = room.saturating_sub(end.saturating_sub(run.offsets.start));

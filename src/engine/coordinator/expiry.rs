@@ -3,9 +3,6 @@
 use super::CoordinatorState;
 use crate::engine::{GroupId, Now, TransactionalId};
 
-/// A turn of a sweep ends after about this many ids, groups and offsets.
-pub(super) const VISITS_PER_TURN: usize = if cfg!(simulator) { 2 } else { 1_000 };
-
 /// Where a sweep continues. It is not rolled back, so what a full disk keeps from expiring is left to the next sweep.
 #[derive(Debug, Default)]
 pub(super) enum Sweep {

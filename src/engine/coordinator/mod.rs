@@ -146,6 +146,24 @@ pub struct CoordinatorLimits {
     pub state_bytes: usize,
     /// The subscriptions and assignments of one classic group, which are stored in one row.
     pub classic_group_bytes: Option<usize>,
+    pub portions: Portions,
+}
+
+/// How much of a long job is done at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Portions {
+    /// A turn of a sweep ends after about this many ids, groups and offsets.
+    pub visits_per_turn: usize,
+    /// The most dead letters in one batch, and the most ranges, which are stored with it.
+    pub letters_per_batch: i64,
+    /// The fencing after a restore commits after this many rows, so that a commit does not grow with the state.
+    pub rows_per_commit: usize,
+}
+
+impl Default for Portions {
+    fn default() -> Self {
+        Self { visits_per_turn: 1_000, letters_per_batch: 500, rows_per_commit: 2_000 }
+    }
 }
 
 /// A limit whose Kafka response has no field for an error message, so the log has to explain the refusal.
@@ -167,6 +185,10 @@ impl CoordinatorState {
     /// Returns the changes that must be stored before [`Self::commit`].
     pub fn rows(&self) -> &Rows {
         &self.rows
+    }
+
+    pub fn portions(&self) -> Portions {
+        self.limits.portions
     }
 
     /// Returns the catalog, including this turn's changes.

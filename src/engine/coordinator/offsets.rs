@@ -4,7 +4,7 @@
 //! Otherwise a consumer could resume from a position whose output is not visible yet.
 
 use super::CoordinatorState;
-use super::expiry::{Sweep, VISITS_PER_TURN};
+use super::expiry::Sweep;
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
@@ -318,10 +318,10 @@ impl CoordinatorState {
     /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
     pub(in crate::engine) fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
         let from = if let Sweep::Groups(from) = std::mem::take(&mut self.sweep) { from } else { "".into() };
-        let ids = self.groups.committed_keys(from).take(VISITS_PER_TURN.saturating_add(1)).cloned();
+        let ids = self.groups.committed_keys(from).take(self.portions().visits_per_turn.saturating_add(1)).cloned();
         let mut visits = 0;
         for id in ids.collect::<Vec<_>>() {
-            if visits >= VISITS_PER_TURN {
+            if visits >= self.portions().visits_per_turn {
                 self.sweep = Sweep::Groups(id);
                 return;
             }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
-use super::expiry::VISITS_PER_TURN;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
 use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
@@ -71,7 +70,8 @@ impl CoordinatorState {
         let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
         let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
         let mut indexed = gone.iter().flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)));
-        let mut keys: Vec<OffsetKey> = indexed.by_ref().take(VISITS_PER_TURN).chain(unindexed.cloned()).collect();
+        let mut keys: Vec<OffsetKey> =
+            indexed.by_ref().take(self.portions().visits_per_turn).chain(unindexed.cloned()).collect();
         if { indexed }.next().is_some() {
             self.begin_sweep();
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::expiry::{Sweep, VISITS_PER_TURN};
+use super::expiry::Sweep;
 use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
@@ -111,7 +111,7 @@ impl CoordinatorState {
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
         let from = if let Sweep::Ids(from) = &self.sweep { from.clone() } else { "".into() };
         let mut rest = self.txns.committed_keys(from);
-        let idle: Vec<(TransactionalId, i64)> = (rest.by_ref().take(VISITS_PER_TURN))
+        let idle: Vec<(TransactionalId, i64)> = (rest.by_ref().take(self.portions().visits_per_turn))
             .filter_map(|id| Some((id, self.txns.get(id)?)))
             .filter(|(id, txn)| {
                 txn.ongoing().is_none() && txn.updated_wall_ms <= oldest && self.completing.get(*id).is_none()

@@ -14,7 +14,6 @@ use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::Incarnations;
 use crate::engine::log::segments::partition_dir;
 use crate::engine::{Now, PartitionId, SortedMap};
-use crate::runtime::partition::CHECKPOINT_BYTES;
 use crate::runtime::partition::load::Rebuild;
 use crate::runtime::partition::published::{Published, SharedPartition};
 use crate::store::StoreError;
@@ -32,8 +31,6 @@ const MAX_PAUSE_MS: i64 = 1_000;
 const STALE_MS: i64 = 3_000;
 const BUSY_RETRY_MS: i64 = 50;
 const FAILED_RETRY_MS: i64 = 5_000;
-/// A followed log keeps its new index entries and producers in memory, so it starts over from the leader's files after this.
-const FOLLOWED_BYTES: u64 = if cfg!(simulator) { 3_000 } else { 4 * CHECKPOINT_BYTES };
 
 /// The job of opening one log.
 pub struct Opening {
@@ -143,7 +140,7 @@ impl OpenLog {
 
     fn is_due(&self) -> bool {
         let followed_bytes = self.log.unverified_bytes().saturating_sub(self.scanned_bytes);
-        self.view.currency() == Currency::Outdated || followed_bytes > FOLLOWED_BYTES
+        self.view.currency() == Currency::Outdated || followed_bytes > self.view.max_followed_bytes()
     }
 }
 

@@ -3,6 +3,7 @@
 //! Each offer comes with a token, which is handed back exactly once. Its owner then asks the file again what it needs.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -10,7 +11,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::clock::Clock;
 use crate::engine::SortedMap;
 use crate::metrics::Metrics;
-use crate::store::cluster::{BulkFile, PACK_BYTES, Pack};
+use crate::store::cluster::{FileNumber, Pack, Writer};
 
 /// Each holds an object of up to 4 MiB in memory.
 pub const UPLOADS_AT_ONCE: usize = 8;
@@ -33,12 +34,22 @@ pub struct Uploads<T> {
 }
 
 struct State<T> {
-    /// With the time of each offer.
-    waiting: VecDeque<(BulkFile, T, i64)>,
-    /// The tokens of each running upload, with the time of its first offer.
-    running: SortedMap<u64, (Vec<T>, i64)>,
+    waiting: VecDeque<Offer<T>>,
+    running: SortedMap<u64, Running<T>>,
     started: u64,
     rests_until_mono_ms: i64,
+}
+
+struct Offer<T> {
+    file: FileNumber,
+    token: T,
+    mono_ms: i64,
+}
+
+struct Running<T> {
+    tokens: Vec<T>,
+    /// The time of its first offer.
+    since_mono_ms: i64,
 }
 
 impl<T> Default for Uploads<T> {
@@ -51,17 +62,18 @@ impl<T> Default for Uploads<T> {
 
 impl<T> State<T> {
     /// Returns the files of the next object if it is due, and its number.
-    fn take(&mut self, mono_ms: i64) -> Option<(u64, Vec<BulkFile>)> {
-        let (since_ms, mut bytes) = (self.waiting.front()?.2, 0);
-        let fills = |(file, ..): &(BulkFile, T, i64)| {
-            bytes += file.unsent_bytes();
-            bytes >= PACK_BYTES
+    fn take(&mut self, writer: &Writer, mono_ms: i64) -> Option<(u64, Vec<FileNumber>)> {
+        let since_mono_ms = self.waiting.front()?.mono_ms;
+        let mut bytes = 0;
+        let fills = |offer: &Offer<T>| {
+            bytes += writer.unsent_bytes(offer.file);
+            bytes >= writer.mirror().sizes().pack_bytes()
         };
         let count = self.waiting.iter().position(fills).map(|last| last + 1);
-        let count = count.or_else(|| (mono_ms >= since_ms + LINGER_MS).then_some(self.waiting.len()))?;
-        let (files, tokens) = self.waiting.drain(..count).map(|(file, token, _)| (file, token)).unzip();
+        let count = count.or_else(|| (mono_ms >= since_mono_ms + LINGER_MS).then_some(self.waiting.len()))?;
+        let (files, tokens) = self.waiting.drain(..count).map(|offer| (offer.file, offer.token)).unzip();
         self.started += 1;
-        self.running.insert(self.started, (tokens, since_ms));
+        self.running.insert(self.started, Running { tokens, since_mono_ms });
         Some((self.started, files))
     }
 
@@ -71,28 +83,28 @@ impl<T> State<T> {
             metrics.bulk_fell_back();
             tracing::warn!(why, "large appends go through the database for {} s", REST_MS / 1_000);
         }
-        self.waiting.drain(..).map(|(_, token, _)| token).collect()
+        self.waiting.drain(..).map(|offer| offer.token).collect()
     }
 }
 
 impl<T> Uploads<T> {
     /// Gives the token back at once if the bucket has failed lately.
-    pub fn offer(&self, file: BulkFile, token: T, mono_ms: i64) -> Option<T> {
+    pub fn offer(&self, file: FileNumber, token: T, mono_ms: i64) -> Option<T> {
         let mut state = self.state.lock();
         if mono_ms < state.rests_until_mono_ms {
             return Some(token);
         }
-        state.waiting.push_back((file, token, mono_ms));
+        state.waiting.push_back(Offer { file, token, mono_ms });
         self.offered.notify_one();
         None
     }
 
     /// Uploads the next object, and returns the tokens that are done. It returns none after a second without an offer.
-    pub fn upload_next(&self, clock: &Clock, metrics: &Metrics) -> Vec<T> {
-        let Some((number, files)) = self.await_object(clock) else { return Vec::new() };
-        let uploaded = Pack::of(&files).and_then(|pack| pack.map_or(Ok(0), Pack::upload));
+    pub fn upload_next(&self, writer: &Arc<Writer>, clock: &Clock, metrics: &Metrics) -> Vec<T> {
+        let Some((number, files)) = self.await_object(writer, clock) else { return Vec::new() };
+        let uploaded = Pack::of(writer, &files).and_then(|pack| pack.map_or(Ok(0), Pack::upload));
         let mut state = self.state.lock();
-        let mut tokens = state.running.remove(&number).map(|(tokens, _)| tokens).unwrap_or_default();
+        let mut tokens = state.running.remove(&number).map(|upload| upload.tokens).unwrap_or_default();
         match uploaded {
             Ok(bytes) => metrics.bulk_uploaded(bytes),
             Err(error) => tokens.extend(state.rest(&error.to_string(), clock.mono_ms(), metrics)),
@@ -100,7 +112,7 @@ impl<T> Uploads<T> {
         tokens
     }
 
-    fn await_object(&self, clock: &Clock) -> Option<(u64, Vec<BulkFile>)> {
+    fn await_object(&self, writer: &Writer, clock: &Clock) -> Option<(u64, Vec<FileNumber>)> {
         let _taking = self.taking.try_lock_for(IDLE)?;
         let mut state = self.state.lock();
         if state.waiting.is_empty() {
@@ -109,7 +121,7 @@ impl<T> Uploads<T> {
         // The waits are counted too, because a test's clock may stand still.
         let mut waited_ms = 0;
         while !state.waiting.is_empty() {
-            if let Some(object) = state.take(if waited_ms < LINGER_MS { clock.mono_ms() } else { i64::MAX }) {
+            if let Some(object) = state.take(writer, if waited_ms < LINGER_MS { clock.mono_ms() } else { i64::MAX }) {
                 return Some(object);
             }
             let is_timed_out = self.offered.wait_for(&mut state, RECHECK).timed_out();
@@ -121,13 +133,15 @@ impl<T> Uploads<T> {
     /// Returns the tokens that have waited too long. Their uploads go on, and do no harm if they succeed.
     pub fn give_up_late(&self, mono_ms: i64, metrics: &Metrics) -> Vec<T> {
         let mut state = self.state.lock();
-        let oldest = state.running.values().next().map(|(_, since_ms)| *since_ms);
-        if oldest.or(state.waiting.front().map(|offer| offer.2)).is_none_or(|since_ms| mono_ms < since_ms + PATIENCE_MS)
+        let oldest = state.running.values().next().map(|upload| upload.since_mono_ms);
+        if oldest
+            .or(state.waiting.front().map(|offer| offer.mono_ms))
+            .is_none_or(|since_ms| mono_ms < since_ms + PATIENCE_MS)
         {
             return Vec::new();
         }
         let mut tokens = state.rest("the bucket is slow", mono_ms, metrics);
-        tokens.extend(std::mem::take(&mut state.running).into_iter().flat_map(|(_, (tokens, _))| tokens));
+        tokens.extend(std::mem::take(&mut state.running).into_values().flat_map(|upload| upload.tokens));
         tokens
     }
 }

@@ -11,8 +11,8 @@ use crate::clock::Clock;
 use crate::config::{Config, Durability};
 use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
-use crate::engine::coordinator::CoordinatorState;
 use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::coordinator::{CoordinatorLimits, CoordinatorState, Portions};
 use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::TxnProtocol;
@@ -26,6 +26,7 @@ use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::runtime::partitions::Partitions;
 use crate::runtime::recovery::PartitionRecovery;
+use crate::store::Sizes;
 use crate::store::StoreError;
 use crate::store::cluster::{ClusterDisk, ClusterRows};
 use crate::store::disk::Disk;
@@ -48,6 +49,9 @@ pub(crate) struct HarnessOptions {
     pub(crate) segment_bytes: u32,
     pub(crate) checkpoint_bytes: u64,
     pub(crate) limits: SpaceLimits,
+    pub(crate) portions: Portions,
+    /// Those of the disk that the harness creates.
+    pub(crate) sizes: Sizes,
     /// It follows from the harness's [`Db`].
     pub(crate) is_cluster: bool,
 }
@@ -62,6 +66,8 @@ impl Default for HarnessOptions {
             segment_bytes: 1 << 20,
             checkpoint_bytes: CHECKPOINT_BYTES,
             limits: SpaceLimits::OFF,
+            portions: Portions { rows_per_commit: 3, ..Portions::default() },
+            sizes: Sizes { threads: 1, ..Sizes::REAL },
             is_cluster: false,
         }
     }
@@ -82,7 +88,7 @@ impl Harness {
     }
 
     pub(crate) fn on(options: HarnessOptions, db: Db) -> Self {
-        Self::on_disk(options, db, MemDisk::default())
+        Self::on_disk(options, db, MemDisk::with_sizes(options.sizes))
     }
 
     /// A harness that starts from what is on a disk.
@@ -156,7 +162,8 @@ impl Harness {
         let (starts, clean) = (boot.starts, boot.clean);
         self.incarnation = starts.current();
         let settings = coordinator_settings(&self.options, self.incarnation);
-        let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now);
+        let limits = CoordinatorLimits { portions: self.options.portions, ..CoordinatorLimits::default() };
+        let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now).with_limits(limits);
         let (durability, is_replicated) = (self.options.durability, self.options.is_cluster);
         let storage = CommitStorage {
             disk: Arc::clone(&disk),

@@ -28,7 +28,6 @@ use crate::runtime::events::Events;
 use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::messages::{Outgoing, PartitionConfig};
 use crate::store::StoreError;
-use crate::store::journal::SMALL_BYTES;
 use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
@@ -59,6 +58,9 @@ pub struct PartitionSettings {
     pub backups: Arc<Backups>,
     pub this_boot: Arc<ThisBoot>,
 }
+
+/// A turn is light, and may run in a round, if it appends no more than this.
+pub(crate) const LIGHT_BYTES: usize = 64 << 10;
 
 /// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:
 ///
@@ -130,13 +132,13 @@ pub struct PendingFlush {
 }
 
 impl PendingFlush {
-    pub(super) fn merge(self, later: Self) -> Self {
+    pub(super) fn merge(self, later: Self, entry_bytes: usize) -> Self {
         let both = self.batches.zip(later.batches).map(|(mut first, second)| {
             first.extend(second);
             first
         });
         Self {
-            batches: both.filter(|both| AssignedBatch::size_of(both) <= SMALL_BYTES),
+            batches: both.filter(|both| AssignedBatch::size_of(both) <= entry_bytes),
             job: self.job.merge(later.job),
             needs_rows: self.needs_rows || later.needs_rows,
             ..later

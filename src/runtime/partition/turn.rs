@@ -30,8 +30,8 @@ use crate::runtime::messages::{
     Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState,
     Sealed,
 };
+use crate::runtime::partition::LIGHT_BYTES;
 use crate::store::StoreError;
-use crate::store::journal::SMALL_BYTES;
 use crate::store::log::Appended;
 use failed_write::CaughtUp;
 
@@ -170,7 +170,7 @@ impl PartitionOwner {
             if let PartitionMessage::Append(append) = message { Some(&append.header) } else { None }
         });
         bytes == 0
-            || bytes <= SMALL_BYTES
+            || bytes <= LIGHT_BYTES
                 && !self.is_checkpoint_due()
                 && self.log.can_append_inline(last, bytes as u64, now.wall_ms)
     }
@@ -423,7 +423,7 @@ impl PartitionOwner {
         if !self.settings.is_strict() {
             publish_flushed(&self.shared, view, &mut turn.at_once);
         } else if let Some(job) = self.log.take_unsynced() {
-            let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
+            let is_small = appended.bytes <= self.source.disk.sizes().entry_bytes as u64 && !job.has_new_segment();
             let batches = is_small.then(|| std::mem::take(&mut buffer.batches));
             let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
             let is_point = |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::Checkpoint(..)));

@@ -16,8 +16,7 @@ use super::follower::first_row;
 use super::format::{ObjectName, Piece, Retained};
 use super::manifest::{ListedFile, Manifest};
 use super::members::DRAFT;
-use super::node::INLINE_BYTES;
-use super::packing::{OBJECT_BYTES, into_objects, pack};
+use super::packing::{into_objects, pack};
 use super::restore::{LEAP, refused};
 use super::spans::{Spans, length};
 use super::{Progress, Setup};
@@ -61,7 +60,7 @@ type Drafted = SortedMap<(String, u64), Piece>;
 
 /// After an error it can be repeated.
 pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<'_>)) -> Result<Adopted, StoreError> {
-    let (mut journal, bucket) = ((setup.connect)(), Bucket::new(Arc::clone(&setup.objects), adoption.cluster_id));
+    let (mut journal, bucket) = ((setup.connect)(), Bucket::of(setup, adoption.cluster_id));
     let (earlier, draft) = begin_draft(setup, &mut *journal, &bucket)?.unzip();
     let data = bucket.data()?;
     let stored: SortedSet<ObjectName> = data.iter().map(|(name, _)| *name).collect();
@@ -78,7 +77,7 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     while objects.peek().is_some() {
         progress(Progress::Bytes { doing: "uploading", done, total });
         let next = objects.by_ref().take(UPLOADS).collect();
-        for uploaded in parallel::map(next, |(name, parts)| uploader.upload(name, parts)) {
+        for uploaded in parallel::map(setup.cache.sizes().threads, next, |(name, parts)| uploader.upload(name, parts)) {
             for (file, piece) in uploaded? {
                 let listed = file.and_then(|file| manifest.files.get_mut(file));
                 listed.map_or(&mut manifest.meta, |file| Arc::make_mut(&mut file.pieces)).put(piece.range(), piece);
@@ -143,14 +142,16 @@ fn pieces_of(draft: Manifest, stored: &SortedSet<ObjectName>) -> Drafted {
 /// that has grown since the draft still has most of its pieces.
 fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
     let cut = |file, size: u64| {
-        (0..size).step_by(as_usize(OBJECT_BYTES)).map(move |at| Part { file, range: at..size.min(at + OBJECT_BYTES) })
+        (0..size)
+            .step_by(as_usize(setup.sizes.object_bytes))
+            .map(move |at| Part { file, range: at..size.min(at + setup.sizes.object_bytes) })
     };
     let (mut files, mut parts, mut dirs) = (Vec::new(), Vec::new(), SortedSet::new());
     for (number, path) in (0..).zip(adoption.paths) {
         let (disk, unreadable) = (adoption.disk, |error| StoreError::from_read(path, &error));
         let (size, modified_ms) = (disk.size(Path::new(path)), disk.modified_ms(Path::new(path)));
         let (size, modified_ms, mut inline) = (size.map_err(unreadable)?, modified_ms.map_err(unreadable)?, Vec::new());
-        match size < INLINE_BYTES {
+        match size < setup.sizes.inline_bytes {
             true => read(disk, path, &(0..size), &mut inline)?,
             false => parts.extend(cut(Some(files.len()), size)),
         }
@@ -160,7 +161,7 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
     }
     let meta_bytes = setup.cache.size(Path::new(META)).map_err(|error| StoreError::from_read(META, &error))?;
     // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
-    let mut objects = into_objects(parts, |part| length(&part.range));
+    let mut objects = into_objects(parts, |part| length(&part.range), &setup.sizes);
     objects.extend(cut(None, meta_bytes).map(|part| vec![part]));
     let (next_file, dirs) = (files.len() as u64, dirs.into_iter().collect());
     Ok((

@@ -4,36 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-/// A back end did not give an answer.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{why}")]
-pub struct Unavailable {
-    /// One sentence that names the cause, and holds no secret.
-    pub why: String,
-    pub outage: Outage,
-}
-
-/// Whether waiting can help, the most hopeful first. A broker tries again in every case, and a command does not.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outage {
-    /// The server has said that it is overloaded or starting.
-    Busy,
-    /// No server has answered. It may be restarting, or the address may be wrong.
-    Unreachable,
-    /// Somebody must correct a setting, a key or a right.
-    Lasting,
-}
-
-impl Unavailable {
-    /// An error that may pass.
-    pub fn new(why: String) -> Self {
-        Self { why, outage: Outage::Unreachable }
-    }
-
-    pub fn lasting(why: String) -> Self {
-        Self { why, outage: Outage::Lasting }
-    }
-}
+pub use crate::store::error::{Outage, Unavailable};
 
 /// Identifies a group of the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::Setup;
 use super::backend::{Objects, Position, Unavailable};
-use super::format::{ObjectName, Piece, Retained, is_damage, numbers};
+use super::format::{FORMAT, ObjectName, Piece, Retained, is_damage, numbers};
 use super::manifest::Manifest;
 use super::signs::Sign;
 use super::tails::{TailName, reaches};
@@ -19,6 +20,8 @@ const RESCUES: &str = "rescues";
 pub struct Bucket {
     objects: Arc<dyn Objects>,
     id: String,
+    /// The highest format that this process knows.
+    pub(super) known_format: u8,
 }
 
 /// What a cluster keeps in the bucket.
@@ -48,7 +51,11 @@ fn position_text(at: &Position) -> String {
 
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
-        Self { objects, id: id.to_owned() }
+        Self { objects, id: id.to_owned(), known_format: FORMAT }
+    }
+
+    pub(super) fn of(setup: &Setup, id: &str) -> Self {
+        Self { known_format: setup.format, ..Self::new(Arc::clone(&setup.objects), id) }
     }
 
     pub fn id(&self) -> &str {
@@ -251,6 +258,7 @@ impl Bucket {
         Manifest::decode(
             &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
             at,
+            self.known_format,
         )
     }
 

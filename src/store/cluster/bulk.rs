@@ -9,18 +9,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::IS_SMALL;
-use super::format::{Entry, Piece};
+use super::format::{Entry, FileNumber, Piece};
 use super::node::{Node, read_held};
-use super::packing::{OBJECT_BYTES, pack};
+use super::packing::pack;
 use super::spans::length;
 use super::writer::{OpenName, Writer};
 use crate::known_bugs::{Bug, is_in};
 
-/// The size of an object of appends.
-pub const PACK_BYTES: u64 = OBJECT_BYTES / 2;
-/// Fewer bytes are not worth a piece, which every broker and every manifest must remember.
-const LEAST_BYTES: u64 = if IS_SMALL { 1 } else { 64 << 10 };
 /// Appends go to the bucket once they are this far ahead of the rate, and count until they are that far.
 const BURST_MS: u64 = 250;
 const MEMORY_MS: u64 = 2_000;
@@ -60,27 +55,27 @@ impl Meter {
     }
 }
 
-/// A file with bytes that are not sent.
-pub struct BulkFile {
-    pub(super) writer: Arc<Writer>,
-    pub(super) node: Arc<Node>,
-}
-
-impl BulkFile {
-    pub fn unsent_bytes(&self) -> u64 {
-        let content = self.node.content.lock();
+impl Writer {
+    /// A file that was removed has none.
+    pub fn unsent_bytes(&self, file: FileNumber) -> u64 {
+        let Some(node) = self.node(file) else { return 0 };
+        let content = node.content.lock();
         content.size - content.sent
     }
 
-    pub(super) fn if_beyond_rate(self) -> Option<Self> {
-        let mut content = self.node.content.lock();
-        let (size, mirror) = (content.size, &self.writer.mirror);
-        let new_bytes = size.saturating_sub(std::mem::replace(&mut content.metered, size).max(content.sent));
+    fn node(&self, file: FileNumber) -> Option<Arc<Node>> {
+        self.mirror.state.lock().directory.node(file).cloned()
+    }
+
+    /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
+    pub(super) fn prefers_upload(&self, node: &Node) -> bool {
+        let mut content = node.content.lock();
+        let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
+        content.metered = content.size;
         drop(content);
-        let rate = mirror.limits().database_bytes_per_second;
-        let is_beyond = self.writer.meter.lock().add(new_bytes, rate, mirror.now().mono_ms);
-        let exists = mirror.state.lock().directory.node(self.node.number).is_some();
-        (is_beyond && exists && self.unsent_bytes() >= LEAST_BYTES).then_some(self)
+        let rate = self.mirror.limits().database_bytes_per_second;
+        let is_beyond = self.meter.lock().add(new_bytes, rate, self.mirror.now().mono_ms);
+        is_beyond && self.unsent_bytes(node.number) >= self.mirror.sizes().least_piece_bytes
     }
 }
 
@@ -104,30 +99,34 @@ pub struct Pack {
 
 impl Pack {
     /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
-    pub fn of(files: &[BulkFile]) -> io::Result<Option<Self>> {
-        Self::read(files, Kind::Appends, PACK_BYTES)
+    pub fn of(writer: &Arc<Writer>, files: &[FileNumber]) -> io::Result<Option<Self>> {
+        Self::read(writer, files, Kind::Appends, writer.mirror.sizes().pack_bytes())
     }
 
-    pub(super) fn of_rewritten(file: &BulkFile) -> io::Result<Option<Self>> {
-        Self::read(std::slice::from_ref(file), Kind::Rewritten, OBJECT_BYTES)
+    pub(super) fn of_rewritten(writer: &Arc<Writer>, file: FileNumber) -> io::Result<Option<Self>> {
+        Self::read(writer, &[file], Kind::Rewritten, writer.mirror.sizes().object_bytes)
     }
 
-    fn read(offered: &[BulkFile], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
-        let (mut bytes, mut files, mut ranges) = (Vec::new(), Vec::new(), Vec::<Range<u64>>::new());
-        for BulkFile { writer, node } in offered {
-            let exists = writer.mirror.state.lock().directory.node(node.number).is_some();
+    fn read(writer: &Arc<Writer>, offered: &[FileNumber], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
+        let mut bytes = Vec::new();
+        let mut files = Vec::new();
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for node in offered.iter().filter_map(|file| writer.node(*file)) {
             let content = node.content.lock();
             let range = content.sent..content.size.min(content.sent + max_bytes - bytes.len() as u64);
-            let (local, truncations) = (content.local.part(&range), content.truncations);
+            let local = content.local.part(&range);
+            let truncations = content.truncations;
             drop(content);
-            if exists && !range.is_empty() {
+            if !range.is_empty() {
                 bytes.reserve_exact(super::cache::as_usize(length(&range)));
                 read_held(&local, &range, &mut bytes)?;
-                files.push((Arc::clone(node), truncations));
+                files.push((node, truncations));
                 ranges.push(range);
             }
         }
-        let Some(BulkFile { writer, .. }) = offered.first().filter(|_| !files.is_empty()) else { return Ok(None) };
+        if files.is_empty() {
+            return Ok(None);
+        }
         let name = writer.open_name();
         let pieces = pack(name.1, &bytes, ranges)?;
         Ok(Some(Self { writer: Arc::clone(writer), kind, name, bytes: bytes.into(), files, pieces }))
@@ -136,9 +135,11 @@ impl Pack {
     /// Uploads the object, and only then sends its pieces. Returns its size.
     pub fn upload(self) -> io::Result<usize> {
         let (mirror, size) = (&self.writer.mirror, self.bytes.len());
-        let uploaded = mirror.upload(&self.name.1, &self.bytes).map_err(io::Error::other);
-        if !is_in(if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload }) {
-            uploaded?;
+        let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
+        match mirror.upload(&self.name.1, &self.bytes) {
+            Ok(()) => {}
+            Err(_) if is_in(bug) => {}
+            Err(error) => return Err(io::Error::other(error)),
         }
         for ((node, truncations), piece) in self.files.iter().zip(self.pieces) {
             let (_changing, file, wall_ms) = (node.changing.lock(), node.number, mirror.now().wall_ms);
@@ -160,11 +161,13 @@ impl Pack {
 #[cfg(simulator)]
 impl Writer {
     /// Returns the segments that have unsent bytes.
-    pub fn bulk_files(self: &Arc<Self>) -> Vec<BulkFile> {
+    pub fn bulk_files(&self) -> Vec<FileNumber> {
         let state = self.mirror.state.lock();
         let segments = state.directory.dirs().values().flat_map(super::view::segments);
-        let files = segments.map(|(_, node)| BulkFile { writer: Arc::clone(self), node: Arc::clone(node) });
-        files.filter(|file| file.unsent_bytes() > 0).collect()
+        let mut files: Vec<FileNumber> = segments.map(|(_, node)| node.number).collect();
+        drop(state);
+        files.retain(|file| self.unsent_bytes(*file) > 0);
+        files
     }
 }
 

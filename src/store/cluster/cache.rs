@@ -13,19 +13,14 @@ use std::sync::{Arc, OnceLock, Weak};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::IS_SMALL;
+use super::Sizes;
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::names::CHUNKS;
 
-/// A chunk of this size takes no further appends.
-pub(super) const CHUNK_BYTES: u64 = if IS_SMALL { 700 } else { 8 << 20 };
-const MAX_OPEN: usize = if IS_SMALL { 8 } else { 512 };
-/// Each block of a chunk has a checksum in memory, so that damage on the local disk cannot reach the bucket.
-const BLOCK_BYTES: usize = if IS_SMALL { 128 } else { 64 << 10 };
-
 pub(super) struct Cache {
     pub(super) disk: Arc<dyn Disk>,
+    pub(super) sizes: Sizes,
     /// Answers the questions that hold for every file of the disk.
     pub(super) probe: Arc<dyn File>,
     /// The number of the newest chunk. It also serves as the time of a chunk's last use.
@@ -80,21 +75,21 @@ pub(super) fn as_usize(number: u64) -> usize {
 }
 
 impl Cache {
-    pub(super) fn create(disk: Arc<dyn Disk>) -> Result<Arc<Self>, StoreError> {
+    pub(super) fn create(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<Arc<Self>, StoreError> {
         let probe = disk.create_dir(Path::new(CHUNKS)).and_then(|()| disk.create(&path_of(0)));
         let probe = probe.and_then(|probe| probe.write_at(&[IoSlice::new(&[0])], 0).map(|()| probe));
         let probe = probe.map_err(|error| StoreError::Broken(format!("the cache in data_dir: {error}")))?;
-        let (newest, bytes, unread_bytes, open, unused, failure) = Default::default();
         Ok(Arc::new(Self {
             disk,
+            sizes,
             probe,
-            newest,
-            bytes,
-            unread_bytes,
-            tail_bytes: CHUNK_BYTES.into(),
-            open,
-            unused,
-            failure,
+            newest: AtomicU64::new(0),
+            bytes: AtomicU64::new(0),
+            unread_bytes: AtomicU64::new(0),
+            tail_bytes: sizes.chunk_bytes.into(),
+            open: Mutex::default(),
+            unused: Mutex::default(),
+            failure: OnceLock::new(),
         }))
     }
 
@@ -110,7 +105,11 @@ impl Cache {
     /// The size at which a file's last chunk takes no further appends. A growing chunk cannot be evicted, so the limit is
     /// lower once the bucket has its beginning. Otherwise the ends of many busy logs would fill the cache.
     pub(super) fn chunk_limit(&self, is_stored: bool) -> u64 {
-        if is_stored { self.tail_bytes.load(Ordering::Relaxed).min(CHUNK_BYTES) } else { CHUNK_BYTES }
+        if is_stored {
+            self.tail_bytes.load(Ordering::Relaxed).min(self.sizes.chunk_bytes)
+        } else {
+            self.sizes.chunk_bytes
+        }
     }
 
     /// Fails once the local disk has failed. Only a restart, which empties the cache, ends that.
@@ -140,7 +139,7 @@ impl Cache {
     fn count_as_open(&self, chunk: &Arc<Chunk>) {
         let mut open = self.open.lock();
         open.push_back(Arc::downgrade(chunk));
-        let oldest = (open.len() > MAX_OPEN).then(|| open.pop_front()).flatten();
+        let oldest = (open.len() > self.sizes.max_open_chunks).then(|| open.pop_front()).flatten();
         drop(open);
         drop(oldest.and_then(|oldest| oldest.upgrade()?.file.lock().take()));
     }
@@ -198,7 +197,7 @@ impl Chunk {
         let before = self.end() - self.at;
         self.file()?.write_at(parts, before).map_err(|error| self.cache.failed(error))?;
         let mut written = self.written.lock();
-        parts.iter().for_each(|part| written.add(part));
+        parts.iter().for_each(|part| written.add(part, self.cache.sizes.block_bytes));
         self.cache.bytes.fetch_add(written.length as u64 - before, Ordering::Relaxed);
         Ok(())
     }
@@ -213,14 +212,15 @@ impl Chunk {
 
     fn read_verified(self: &Arc<Self>, range: &Range<u64>, into: &mut Vec<u8>) -> io::Result<()> {
         let (start, end) = (as_usize(range.start - self.at), as_usize(range.end - self.at));
-        let blocks = start / BLOCK_BYTES..end.div_ceil(BLOCK_BYTES);
+        let block_bytes = self.cache.sizes.block_bytes;
+        let blocks = start / block_bytes..end.div_ceil(block_bytes);
         let written = self.written.lock();
         let (length, sums) = (written.length, written.sums.get(blocks.clone()).map(<[u32]>::to_vec));
         drop(written);
         let sums = sums.filter(|_| end <= length).ok_or(io::ErrorKind::UnexpectedEof)?;
-        let mut buffer = vec![0; BLOCK_BYTES];
-        for (first, sum) in blocks.map(|block| block * BLOCK_BYTES).zip(sums) {
-            buffer.resize(BLOCK_BYTES.min(length - first), 0);
+        let mut buffer = vec![0; block_bytes];
+        for (first, sum) in blocks.map(|block| block * block_bytes).zip(sums) {
+            buffer.resize(block_bytes.min(length - first), 0);
             self.read(&mut buffer, self.at + first as u64)?;
             if crc32c::crc32c(&buffer) != sum {
                 return Err(self
@@ -243,10 +243,10 @@ impl Drop for Chunk {
 }
 
 impl Written {
-    fn add(&mut self, mut bytes: &[u8]) {
+    fn add(&mut self, mut bytes: &[u8], block_bytes: usize) {
         while !bytes.is_empty() {
-            let filled = self.length % BLOCK_BYTES;
-            let (block, rest) = bytes.split_at(bytes.len().min(BLOCK_BYTES - filled));
+            let filled = self.length % block_bytes;
+            let (block, rest) = bytes.split_at(bytes.len().min(block_bytes - filled));
             let before = if filled == 0 { None } else { self.sums.pop() };
             self.sums.push(crc32c::crc32c_append(before.unwrap_or(0), block));
             (self.length, bytes) = (self.length + block.len(), rest);

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::IS_SMALL;
+use super::Sizes;
 use super::backend::{Position, Unavailable};
 use super::cache::{Local, as_usize};
 use super::format::{Entry, ObjectName, Piece, Retained};
@@ -22,18 +22,15 @@ use super::garbage::retain;
 use super::manifest::{ListedFile, Manifest};
 use super::members::halted_advice;
 use super::mirror::{Mirror, State};
-use super::node::{INLINE_BYTES, read_held};
-use super::packing::{OBJECT_BYTES, into_objects, new_ranges, pack, sparse_objects};
+use super::node::read_held;
+use super::packing::{into_objects, new_ranges, pack, sparse_objects};
 use super::spans::{Spans, length};
 use super::tails::reaches;
 use super::writer::Writer;
 use crate::engine::sort_by_key;
 use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
 use crate::store::names::META;
-use crate::store::{StoreError, parallel};
-
-/// How many objects one step uploads side by side. Each is in memory meanwhile.
-pub(super) const UPLOADS: usize = if IS_SMALL { 1 } else { 3 };
 
 /// A checkpoint under way. A leader runs one at a time.
 pub struct Checkpoint {
@@ -114,11 +111,11 @@ impl Checkpoint {
         if is_in(Bug::CutHoldsNothing) {
             self.forget_removed(writer);
         }
-        let next = self.objects.split_off(self.objects.len().saturating_sub(UPLOADS));
+        let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
         let mut outcome = Ok(None);
         // No cut can come before the pieces are recorded, so a name need not stay open.
         let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().1, &parts), parts);
-        for (uploaded, parts) in parallel::map(next, upload_one) {
+        for (uploaded, parts) in writer.mirror.in_parallel(next, upload_one) {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,
                 Err(error) => {
@@ -190,7 +187,7 @@ fn cut(
     let mut state = mirror.state.lock();
     at_cut(&mut state);
     state.mark_cut();
-    let (mut manifest, mut parts, small) = list_files(&state);
+    let (mut manifest, mut parts, small) = list_files(&state, mirror.sizes());
     drop(state);
     // The replica gets only confirmed commits, because a rescue cannot undo the others.
     confirm()?;
@@ -206,17 +203,17 @@ fn cut(
         read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
         manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
     }
-    let moved = repacked(&mut manifest, &parts);
+    let moved = repacked(&mut manifest, &parts, mirror.sizes());
     parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
     // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
     let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
-    objects.extend(into_objects(parts, |part| length(&part.range)).into_iter().rev());
+    objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()).into_iter().rev());
     Ok((manifest, objects))
 }
 
 /// Returns the state's manifest without `meta.db` and without what is not uploaded, and the size of all its files.
 pub(super) fn outline(mirror: &Mirror) -> (Manifest, u64) {
-    let (manifest, parts, _) = list_files(&mirror.state.lock());
+    let (manifest, parts, _) = list_files(&mirror.state.lock(), mirror.sizes());
     let bytes = manifest.live_bytes() + parts.iter().map(|part| length(&part.range)).sum::<u64>();
     (manifest, bytes)
 }
@@ -268,18 +265,18 @@ fn check_last_checkpoint(mirror: &Mirror, manifests: &[Position]) -> Result<(), 
 type SmallFile = (usize, u64, Spans<Local>);
 
 /// Returns the manifest without the new pieces, the parts for those, and the files that the manifest holds itself.
-fn list_files(state: &State) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
+fn list_files(state: &State, sizes: &Sizes) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
     let (directory, mut files, mut parts, mut small) = (&state.directory, Vec::new(), Vec::new(), Vec::new());
     for (dir, name, node) in
         directory.dirs().iter().flat_map(|(dir, files)| files.iter().map(move |(name, node)| (dir, name, node)))
     {
         let mut content = node.content.lock();
         content.intact = content.sent;
-        if content.sent < INLINE_BYTES && content.pieces.all().is_empty() {
+        if content.sent < sizes.inline_bytes && content.pieces.all().is_empty() {
             small.push((files.len(), content.sent, content.local.clone()));
         } else {
             let part = |range| Part { file: Some(files.len()), from: Origin::Held(content.local.part(&range)), range };
-            parts.extend(new_ranges(&content).into_iter().map(part));
+            parts.extend(new_ranges(&content, sizes).into_iter().map(part));
         }
         let (number, modified_ms, pieces) = (node.number, content.modified_ms, Arc::clone(&content.pieces));
         files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
@@ -294,7 +291,7 @@ pub(super) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
     let cache = &mirror.cache;
     let file = cache.disk.open(Path::new(META)).map_err(|error| cache.failed(error))?;
     let size = file.size().map_err(|error| cache.failed(error))?;
-    let step = if IS_SMALL { 20 * OBJECT_BYTES } else { OBJECT_BYTES };
+    let step = mirror.sizes().meta_object_bytes;
     let part = |start: u64| {
         let (range, mut held) = (start..size.min(start + step), Spans::default());
         let mut bytes = vec![0; as_usize(length(&range))];
@@ -308,14 +305,14 @@ pub(super) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
 }
 
 /// Returns the parts that empty the sparse objects. The pieces that `new` replaces leave the manifest first.
-fn repacked(manifest: &mut Manifest, new: &[Part]) -> Vec<Part> {
+fn repacked(manifest: &mut Manifest, new: &[Part], sizes: &Sizes) -> Vec<Part> {
     for Part { file, range, .. } in new {
         let replaced = file
             .and_then(|file| manifest.files.get_mut(file))
             .filter(|file| !file.pieces.overlapping(range).is_empty());
         replaced.into_iter().for_each(|file| Arc::make_mut(&mut file.pieces).remove(range.clone()));
     }
-    let (sparse, mut parts) = (sparse_objects(&manifest.files), Vec::new());
+    let (sparse, mut parts) = (sparse_objects(&manifest.files, sizes), Vec::new());
     for (file, listed) in manifest.files.iter().enumerate() {
         let spans = listed.pieces.all().iter().filter(|span| sparse.contains(&span.value.object));
         parts.extend(spans.map(|span| Part {

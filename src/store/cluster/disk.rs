@@ -9,20 +9,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::IS_SMALL;
-use super::bulk::{BulkFile, Pack};
+use super::bulk::Pack;
 use super::cache::as_usize;
 use super::downloads::as_io;
 use super::format::Entry;
 use super::mirror::Mirror;
 use super::node::Node;
-use super::writer::{GROUP_BYTES, Writer};
+use super::writer::Writer;
 use crate::engine::sort_by;
-use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX, Way};
+use crate::store::Sizes;
+use crate::store::disk::{Disk, File, FlushRoute, TEMPORARY_SUFFIX};
 use crate::store::names::CHUNKS;
-
-/// A long write is sent in parts of this size, so that other entries can pass.
-const PART_BYTES: u64 = if IS_SMALL { 300 } else { 256 << 10 };
 
 pub struct ClusterDisk(Arc<Writer>);
 
@@ -112,6 +109,10 @@ impl ClusterDisk {
 }
 
 impl Disk for ClusterDisk {
+    fn sizes(&self) -> Sizes {
+        self.cache().sizes()
+    }
+
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         match self.place(path)? {
             Place::Cache => self.cache().open(path),
@@ -240,8 +241,10 @@ impl Handle {
         if unsent == 0 {
             return Ok(false);
         }
-        let (file, length) =
-            (self.node.number, if self.sending == Sending::Whole { unsent } else { unsent.min(PART_BYTES) });
+        let (file, length) = (
+            self.node.number,
+            if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) },
+        );
         let mut bytes = vec![0; as_usize(length)];
         self.mirror().read(&self.node, &mut bytes, at)?;
         let wall_ms = self.mirror().setup.timing.now().wall_ms;
@@ -250,10 +253,6 @@ impl Handle {
             return Ok(false);
         }
         state.send(Entry::Write { file, at, bytes: bytes.into(), wall_ms }).map(|()| length < unsent)
-    }
-
-    fn bulk_file(&self) -> BulkFile {
-        BulkFile { writer: Arc::clone(&self.writer), node: Arc::clone(&self.node) }
     }
 }
 
@@ -303,12 +302,12 @@ impl File for Handle {
     /// Waits for the database only while the queue is longer than a group.
     fn sync_data(&self) -> io::Result<()> {
         let end = self.node.size();
-        while self.sending == Sending::Bulk && self.unsent(end) > PART_BYTES {
-            let Some(pack) = Pack::of_rewritten(&self.bulk_file())? else { return Ok(()) };
+        while self.sending == Sending::Bulk && self.unsent(end) > self.mirror().sizes().part_bytes {
+            let Some(pack) = Pack::of_rewritten(&self.writer, self.node.number)? else { return Ok(()) };
             pack.upload()?;
         }
         while self.unsent(end) > 0 {
-            if self.queued_bytes() > GROUP_BYTES {
+            if self.queued_bytes() > self.mirror().sizes().group_bytes {
                 self.writer.confirm().map_err(|error| as_io(&error))?;
             }
             if !self.send_part(end)? {
@@ -319,16 +318,16 @@ impl File for Handle {
     }
 
     fn send(&self, end: u64) -> io::Result<bool> {
-        let has_room = self.queued_bytes() <= 2 * GROUP_BYTES;
+        let has_room = self.queued_bytes() <= 2 * self.mirror().sizes().group_bytes;
         while has_room && self.send_part(end)? {}
         Ok(has_room)
     }
 
-    fn way_to(&self, end: u64) -> Way {
+    fn flush_route(&self, end: u64) -> FlushRoute {
         match self.sending {
-            _ if self.unsent(end) == 0 => Way::Sent,
-            Sending::InParts => self.bulk_file().if_beyond_rate().map_or(Way::Flush, Way::Bucket),
-            Sending::Whole | Sending::Bulk => Way::Flush,
+            _ if self.unsent(end) == 0 => FlushRoute::Sent,
+            Sending::InParts if self.writer.prefers_upload(&self.node) => FlushRoute::Upload(self.node.number),
+            Sending::InParts | Sending::Whole | Sending::Bulk => FlushRoute::Sync,
         }
     }
 

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 use super::backend::Unavailable;
-use super::cache::{CHUNK_BYTES, Chunk, Local, as_usize};
+use super::cache::{Chunk, Local, as_usize};
 use super::format::{ObjectName, Piece};
 use super::mirror::Mirror;
 use super::node::{Node, Source};
@@ -23,8 +23,8 @@ use crate::store::StoreError;
 const MAX_WAITERS: usize = 8;
 const WAIT: Duration = Duration::from_secs(5);
 const MAX_QUEUED: usize = 64;
-/// A sequential reader has this much after its position downloaded.
-const AHEAD_BYTES: u64 = 2 * CHUNK_BYTES;
+/// A sequential reader has this many chunks after its position downloaded.
+const AHEAD_CHUNKS: u64 = 2;
 /// All readers together get this share of a full cache for that. Otherwise they would evict each other's unread pieces.
 const AHEAD_DIVISOR: u64 = 4;
 
@@ -109,7 +109,7 @@ impl Mirror {
 
     /// Starts the downloads that a sequential reader at `pos` needs next.
     pub(super) fn read_ahead(&self, node: &Arc<Node>, pos: u64) {
-        let pieces = node.uncached(&(pos..pos.saturating_add(AHEAD_BYTES)));
+        let pieces = node.uncached(&(pos..pos.saturating_add(AHEAD_CHUNKS * self.sizes().chunk_bytes)));
         if self.setup.has_download_threads && !pieces.is_empty() {
             let mut state = self.downloads.state.lock();
             let mut ahead_bytes =

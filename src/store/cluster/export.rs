@@ -13,13 +13,12 @@ use super::follower::Follower;
 use super::members::{DRAFT, halted_advice};
 use super::mirror::Mirror;
 use super::node::{Node, Source};
-use super::packing::OBJECT_BYTES;
 use super::restore::{choose, refused};
 use super::{Progress, Setup};
+use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::meta::Replica;
 use crate::store::names::{DAMAGE_DIR, META};
-use crate::store::{StoreError, parallel};
 
 /// How many pieces are downloaded side by side. Each is in memory meanwhile.
 const DOWNLOADS: usize = 4;
@@ -47,7 +46,7 @@ pub fn export(
     };
     mirror.with_replica(Replica::verify)?;
     let unwritten = |error| StoreError::from_write("the export", &error);
-    copy_meta(&*setup.cache, to).map_err(unwritten)?;
+    copy_meta(setup, to).map_err(unwritten)?;
 
     let state = mirror.state.lock();
     let mut files = Vec::new();
@@ -60,7 +59,10 @@ pub fn export(
     let mut copy_next = |next: &mut Vec<Part>| {
         progress(Progress::Bytes { doing: "downloading", done, total });
         done += next.iter().map(|part| part.range.end - part.range.start).sum::<u64>();
-        parallel::map(std::mem::take(next), |part| part.copy(&mirror.bucket)).into_iter().collect::<Result<(), _>>()
+        mirror
+            .in_parallel(std::mem::take(next), |part| part.copy(&mirror.bucket))
+            .into_iter()
+            .collect::<Result<(), _>>()
     };
     for (path, node) in &files {
         let (file, mut at) = (to.create(Path::new(path)).map_err(unwritten)?, 0);
@@ -81,7 +83,7 @@ pub fn export(
 fn at_checkpoint(setup: &Setup, at_wall_ms: Option<i64>) -> Result<(Arc<Mirror>, i64), StoreError> {
     let folders = setup.objects.folders()?;
     let [id] = folders.as_slice() else { return refused("the prefix in cluster.bucket is not that of one cluster") };
-    let bucket = Bucket::new(Arc::clone(&setup.objects), id);
+    let bucket = Bucket::of(setup, id);
     let choice = choose(&bucket, at_wall_ms)?;
     Ok((Arc::new(choice.moment.load(setup, &bucket, choice.manifest)?), choice.moment.wall_ms))
 }
@@ -96,7 +98,7 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
         return refused(halted_advice(DRAFT));
     }
     // The sign is read first, so it is never ahead of a journal that goes on.
-    let sign = Bucket::new(Arc::clone(&setup.objects), &identity.id).last_sign()?;
+    let sign = Bucket::of(setup, &identity.id).last_sign()?;
     let (wall_ms, last) = (setup.timing.now().wall_ms, journal.bounds()?.last.number);
     if let Some(sign) = sign.filter(|sign| sign.at.number > last && identity.halted.is_none()) {
         return refused(format!(
@@ -116,9 +118,9 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     follower.into_last_read().map(|mirror| (mirror, wall_ms))
 }
 
-fn copy_meta(cache: &dyn Disk, to: &dyn Disk) -> io::Result<()> {
-    let (name, mut bytes, mut at) = (Path::new(META), vec![0; as_usize(OBJECT_BYTES)], 0);
-    let (from, copy) = (cache.open(name)?, to.create(name)?);
+fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
+    let (name, mut bytes, mut at) = (Path::new(META), vec![0; as_usize(setup.sizes.object_bytes)], 0);
+    let (from, copy) = (setup.cache.open(name)?, to.create(name)?);
     to.make_private(name)?;
     loop {
         match from.read_at(&mut bytes, at)? {

@@ -8,7 +8,7 @@ use super::Setup;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, Group, LEADER, check_format, is_damage};
+use super::format::{Entry, Group, is_damage};
 use super::manifest::Manifest;
 use super::members::{Condition, announce, halted_advice};
 use super::mirror::Mirror;
@@ -197,11 +197,10 @@ impl Follower {
         self.step = Step::Resync;
         let mut polled = Polled::default();
         for row in self.chain.journal.read(self.chain.end())? {
-            let (end, group) = (self.chain.end(), Group::decode(&row)?);
+            let (end, group) = (self.chain.end(), Group::decode(&row, self.mirror.setup.format)?);
             if (row.at.number, group.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
-            check_format(LEADER, group.claimed_format().unwrap_or(group.format), self.mirror.setup.format)?;
             polled = Polled { groups: polled.groups + 1, entries: polled.entries + group.entries.len() };
             let lead = group.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
             self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
@@ -313,9 +312,7 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
         identity = journal.identity()?;
     }
     match identity {
-        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => {
-            Ok(Bucket::new(Arc::clone(&setup.objects), &identity.id))
-        }
+        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::of(setup, &identity.id)),
         Some(_) => Err(StoreError::Busy(
             "the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned(),
         )),

@@ -11,13 +11,11 @@ use crate::store::StoreError;
 
 /// One number for groups, manifests, statements and files. A new kind of any of them needs a new format.
 pub const FORMAT: u8 = 1;
-/// The simulator plays the next release with a format that differs only in its number.
-const DECODED: u8 = FORMAT + cfg!(simulator) as u8;
-pub(super) const LEADER: &str = "the cluster's leader";
+const LEADER: &str = "the cluster's leader";
 const UPGRADE: &str = "start a newer release";
 
 /// Identifies a file across renames. It is never used again.
-pub(super) type FileNumber = u64;
+pub type FileNumber = u64;
 
 /// The name of an object with pieces. Later names are higher, also across leaders.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -248,7 +246,7 @@ impl Group {
         Row { at, body: seal(out, at) }
     }
 
-    pub(super) fn decode(row: &Row) -> Result<Self, StoreError> {
+    pub(super) fn decode(row: &Row, known: u8) -> Result<Self, StoreError> {
         let decode = |format, mut from: Reader<'_>| {
             let (predecessor, wall_ms, confirmed) = (from.i64()?, from.i64()?, from.i64()?);
             let mut entries = Vec::new();
@@ -258,8 +256,8 @@ impl Group {
             Some(Self { format, predecessor, wall_ms, confirmed, entries })
         };
         let group =
-            unseal(&row.body, row.at, &|| format!("group {} of the database's journal", row.at.number), decode)?;
-        check_format(LEADER, group.claimed_format().unwrap_or(0), DECODED).map(|()| group)
+            unseal(&row.body, row.at, known, &|| format!("group {} of the database's journal", row.at.number), decode)?;
+        check_format(LEADER, group.claimed_format().unwrap_or(0), known).map(|()| group)
     }
 
     /// The format of its last claim.
@@ -282,20 +280,21 @@ pub(super) fn seal(mut out: Writer, at: Position) -> Bytes {
     bytes.into()
 }
 
-/// Verifies the checksum and the format, and decodes what is between them.
+/// Verifies the checksum and that the format is at most `known`, and decodes what is between them.
 pub(super) fn unseal<T>(
     bytes: &[u8],
     at: Position,
+    known: u8,
     what: &dyn Fn() -> String,
     decode: impl FnOnce(u8, Reader<'_>) -> Option<T>,
 ) -> Result<T, StoreError> {
     let damaged = |why: &str| StoreError::Damaged(format!("{} {why}", what()));
     match bytes.split_last_chunk().filter(|(body, sum)| **sum == checksum(body, at)) {
-        Some(([format @ 1..=DECODED, body @ ..], _)) => {
+        Some(([format, body @ ..], _)) if (1..=known).contains(format) => {
             decode(*format, Reader::new(body)).ok_or_else(|| damaged("cannot be decoded"))
         }
         Some((body, _)) => {
-            check_format(&what(), body.first().copied().unwrap_or(0), DECODED).and(Err(damaged("cannot be decoded")))
+            check_format(&what(), body.first().copied().unwrap_or(0), known).and(Err(damaged("cannot be decoded")))
         }
         None => Err(damaged("does not match its checksum")),
     }

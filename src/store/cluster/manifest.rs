@@ -71,19 +71,26 @@ impl Manifest {
         seal(out, at)
     }
 
-    pub(super) fn decode(bytes: &[u8], at: Position) -> Result<Self, StoreError> {
+    pub(super) fn decode(bytes: &[u8], at: Position, known: u8) -> Result<Self, StoreError> {
         let file = |from: &mut Reader<'_>| {
             let (path, number, modified_ms) = (from.text()?.to_owned(), from.u64()?, from.i64()?);
             let (inline, pieces) = (Bytes::copy_from_slice(from.blob()?), Arc::new(decode_pieces(from)?));
             Some(ListedFile { path, number, modified_ms, inline, pieces })
         };
-        unseal(bytes, at, &|| format!("the manifest of checkpoint {} in the bucket", at.number), |format, mut from| {
-            let from = &mut from;
-            let (checkpoints, next_file, meta) = (decode_retained(from)?, from.u64()?, decode_pieces(from)?);
-            let (dirs, files) = (decode_list(from, |from| from.text().map(str::to_owned))?, decode_list(from, file)?);
-            let is_whole = from.is_empty() && checkpoints.last()?.at == at;
-            is_whole.then_some(Self { format, checkpoints, next_file, meta, dirs, files })
-        })
+        unseal(
+            bytes,
+            at,
+            known,
+            &|| format!("the manifest of checkpoint {} in the bucket", at.number),
+            |format, mut from| {
+                let from = &mut from;
+                let (checkpoints, next_file, meta) = (decode_retained(from)?, from.u64()?, decode_pieces(from)?);
+                let (dirs, files) =
+                    (decode_list(from, |from| from.text().map(str::to_owned))?, decode_list(from, file)?);
+                let is_whole = from.is_empty() && checkpoints.last()?.at == at;
+                is_whole.then_some(Self { format, checkpoints, next_file, meta, dirs, files })
+            },
+        )
     }
 
     /// Has the first leader that starts from this checkpoint fence all clients. See [`crate::store::restored`].

@@ -63,7 +63,7 @@ struct Database {
 
 /// Returns a group as it would be with at most `most` of its entries, and how many that are.
 pub fn first_entries(row: &Row, most: usize) -> (Row, usize) {
-    let mut group = Group::decode(row).unwrap_or_default();
+    let mut group = Group::decode(row, u8::MAX).unwrap_or_default();
     group.entries.truncate(most);
     (group.encode(row.at), group.entries.len())
 }

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use super::Sizes;
 use super::bucket::Bucket;
-use super::bulk::PACK_BYTES;
 use super::cache::{Cache, as_usize};
 use super::directory::Directory;
 use super::downloads::Downloads;
@@ -20,16 +20,13 @@ use super::unconfirmed::Unconfirmed;
 use super::view::is_segment;
 use super::witness::Witness;
 use super::writer::Queue;
-use super::{IS_SMALL, Limits, Setup};
+use super::{Limits, Setup};
 use crate::engine::Now;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::log::Incarnations;
-use crate::store::StoreError;
 use crate::store::meta::Replica;
 use crate::store::names::META;
-
-/// Commits are folded into the replica in batches of this size. Most of them change the same few rows.
-const FOLD_BYTES: usize = if IS_SMALL { 2_000 } else { 512 << 10 };
+use crate::store::{StoreError, parallel};
 
 /// The locks are taken in the order `replica`, `state`.
 pub struct Mirror {
@@ -149,7 +146,7 @@ impl Mirror {
             }
         };
         let (cache, replica, state) =
-            (Cache::create(Arc::clone(&setup.cache))?, Mutex::new(replica), Mutex::new(state));
+            (Cache::create(Arc::clone(&setup.cache), setup.sizes)?, Mutex::new(replica), Mutex::new(state));
         Ok(Self {
             setup,
             bucket,
@@ -174,7 +171,7 @@ impl Mirror {
             let node = self.state.lock().directory.node(*file).cloned();
             match node {
                 // It follows the piece of a bulk append, which a reader or a take-over will need.
-                Some(node) if bytes.is_empty() => self.read_ahead(&node, at.saturating_sub(PACK_BYTES)),
+                Some(node) if bytes.is_empty() => self.read_ahead(&node, at.saturating_sub(self.sizes().pack_bytes())),
                 Some(node) => node.append(&self.cache, &[IoSlice::new(bytes)], *at).map_err(broken)?,
                 None => {}
             }
@@ -193,7 +190,7 @@ impl Mirror {
         // A checkpoint that has the replica folds them itself.
         if let Some(mut replica) = self.replica.try_lock() {
             let mut state = self.state.lock();
-            let is_due = state.unfolded_bytes >= FOLD_BYTES && state.before_cut.is_none();
+            let is_due = state.unfolded_bytes >= self.sizes().fold_bytes && state.before_cut.is_none();
             let commits = if is_due { state.take_confirmed_commits() } else { Vec::new() };
             drop(state);
             replica.apply(&commits)?;
@@ -277,8 +274,17 @@ impl Mirror {
         self.setup.contact.as_ref()
     }
 
+    pub fn sizes(&self) -> &Sizes {
+        &self.setup.sizes
+    }
+
     pub fn limits(&self) -> Limits {
         self.setup.limits
+    }
+
+    /// Applies `work` to all items side by side.
+    pub(super) fn in_parallel<T: Send, R: Send>(&self, items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+        parallel::map(self.setup.cache.sizes().threads, items, work)
     }
 
     pub fn now(&self) -> Now {

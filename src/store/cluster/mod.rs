@@ -50,6 +50,7 @@ mod restore;
 mod rows;
 pub mod settings;
 mod signs;
+mod sizes;
 mod spans;
 mod tails;
 mod unconfirmed;
@@ -63,19 +64,20 @@ use std::sync::Arc;
 
 pub use adopt::{Adopted, Adoption, adopt};
 pub use bucket::{Bucket, BucketUsage};
-pub use bulk::{BulkFile, PACK_BYTES, Pack};
+pub use bulk::Pack;
 pub use chain::REPAIR_MS;
 pub use checkpoint::{Checkpoint, Finished};
 pub use disk::ClusterDisk;
 pub use export::{Exported, export};
 pub use follower::{Claimed, Follower, Polled};
-pub use format::{FORMAT, Retained};
+pub use format::{FORMAT, FileNumber, Retained};
 pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
 pub use rescue::Rescue;
 pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into};
 pub use rows::ClusterRows;
 pub use signs::{Pace, Sign, Signer};
+pub use sizes::Sizes;
 pub use view::{Currency, VIEW_SETTINGS, View};
 pub use warming::Warmer;
 pub use writer::{DEPOSED, Writer, is_deposed};
@@ -84,9 +86,6 @@ use crate::engine::Now;
 use crate::store::disk::Disk;
 use backend::{Objects, SharedJournal};
 use members::Contact;
-
-/// Tests and the simulator use sizes with which a short run crosses every limit.
-const IS_SMALL: bool = cfg!(any(test, simulator));
 
 /// A command repeats a failed call no sooner than this, so a quicker answer shows that there was no outage.
 pub const FIRST_RETRY_MS: u64 = 500;
@@ -129,6 +128,7 @@ pub struct Setup {
     /// The id of the cluster if this process is the one to create it.
     pub fresh_id: String,
     pub limits: Limits,
+    pub sizes: Sizes,
     /// The highest format that this release knows.
     pub format: u8,
     /// `None` for a command, which is no member.

@@ -8,13 +8,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::IS_SMALL;
 use super::cache::{Cache, Chunk, Local, as_usize};
 use super::format::{FileNumber, Piece};
 use super::spans::{Span, Spans};
-
-/// A smaller file stays in memory, and a manifest holds it itself. Every partition has several.
-pub(super) const INLINE_BYTES: u64 = if IS_SMALL { 100 } else { 1 << 10 };
 
 /// The locks are taken in the order `changing`, the mirror's state, `content`.
 pub(super) struct Node {
@@ -125,7 +121,7 @@ impl Node {
 /// Holds a file from its first byte to `end`.
 fn from_front(cache: &Arc<Cache>, front: &[u8], parts: &[IoSlice<'_>], end: u64) -> io::Result<Local> {
     let parts: Vec<IoSlice<'_>> = std::iter::once(IoSlice::new(front)).chain(parts.iter().copied()).collect();
-    if end >= INLINE_BYTES {
+    if end >= cache.sizes.inline_bytes {
         return cache.chunk(0, &parts).map(Local::Chunk);
     }
     Ok(Local::Memory(parts.iter().map(|part| &**part).collect::<Vec<&[u8]>>().concat().into()))

@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use super::IS_SMALL;
+use super::Sizes;
 use super::cache::as_usize;
 use super::format::{ObjectName, Piece};
 use super::manifest::ListedFile;
@@ -11,23 +11,20 @@ use super::node::Content;
 use super::spans::length;
 use crate::engine::{SortedMap, SortedSet, sort_by_key};
 
-/// The size limit of an object, and so of a piece and of one download.
-pub(super) const OBJECT_BYTES: u64 = if IS_SMALL { 700 } else { 8 << 20 };
-/// One checkpoint uploads at most this much again to free objects that are partly unused.
-const REPACK_BYTES: u64 = 32 * OBJECT_BYTES;
+/// One checkpoint uploads at most this many full objects again to free objects that are partly unused.
+const REPACKED_OBJECTS: u64 = 32;
 /// That is done while the unused bytes exceed the used ones divided by this, and are worth the requests.
 const WASTE_DIVISOR: u64 = 8;
-const TOLERATED_BYTES: u64 = if IS_SMALL { 1 } else { OBJECT_BYTES };
 
 /// Returns the ranges of a file to upload: the sent bytes that no piece covers.
 ///
 /// A slow file would end up with one small piece for each checkpoint. So a range takes in the cached pieces before it that
 /// are small and no longer than itself. A byte is thus uploaded a logarithmic number of times.
-pub(super) fn new_ranges(content: &Content) -> Vec<Range<u64>> {
+pub(super) fn new_ranges(content: &Content, sizes: &Sizes) -> Vec<Range<u64>> {
     let mut ranges = Vec::new();
     for Range { mut start, end } in content.pieces.gaps(&(0..content.sent)) {
         while let Some(before) = start.checked_sub(1).and_then(|pos| content.pieces.find(pos)).map(|span| &span.range)
-            && length(before) < OBJECT_BYTES / 2
+            && length(before) < sizes.object_bytes / 2
             && length(before) <= end - start
             && content.local.covers(before)
         {
@@ -35,24 +32,25 @@ pub(super) fn new_ranges(content: &Content) -> Vec<Range<u64>> {
         }
         let start = ranges.last().map_or(start, |last: &Range<u64>| start.max(last.end));
         // Equal parts leave no short rest.
-        let step = (end - start).div_ceil((end - start).div_ceil(OBJECT_BYTES));
+        let step = (end - start).div_ceil((end - start).div_ceil(sizes.object_bytes));
         ranges.extend((start..end).step_by(as_usize(step)).map(|start| start..end.min(start + step)));
     }
     ranges
 }
 
 /// Returns the objects whose used pieces are uploaded again, the emptiest first.
-pub(super) fn sparse_objects(files: &[ListedFile]) -> SortedSet<ObjectName> {
+pub(super) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<ObjectName> {
     let mut objects: SortedMap<ObjectName, (u64, u64)> = SortedMap::new();
     for span in files.iter().flat_map(|file| file.pieces.all()) {
         objects.entry(span.value.object).or_insert((0, span.value.object_bytes.into())).0 += length(&span.range);
     }
     let mut objects: Vec<(ObjectName, (u64, u64))> = objects.into_iter().collect();
     sort_by_key(&mut objects, |(_, (used, size))| (used << 16) / size.max(&1));
-    let allowed = TOLERATED_BYTES.max(objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR);
+    let allowed =
+        sizes.tolerated_waste_bytes.max(objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR);
     let (mut waste, mut moved) = (objects.iter().map(|(_, (used, size))| size.saturating_sub(*used)).sum::<u64>(), 0);
     let is_due = |(_, (used, size)): &(ObjectName, (u64, u64))| {
-        let is_due = waste > allowed && moved < REPACK_BYTES;
+        let is_due = waste > allowed && moved < REPACKED_OBJECTS * sizes.object_bytes;
         (waste, moved) = (waste - size.saturating_sub(*used), moved + used);
         is_due
     };
@@ -60,11 +58,11 @@ pub(super) fn sparse_objects(files: &[ListedFile]) -> SortedSet<ObjectName> {
 }
 
 /// Splits parts into the contents of objects, and keeps their order.
-pub(super) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64) -> Vec<Vec<T>> {
+pub(super) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64, sizes: &Sizes) -> Vec<Vec<T>> {
     let (mut objects, mut filled): (Vec<Vec<T>>, u64) = (Vec::new(), 0);
     for part in parts {
         filled += size(&part);
-        match objects.last_mut().filter(|_| filled <= OBJECT_BYTES) {
+        match objects.last_mut().filter(|_| filled <= sizes.object_bytes) {
             Some(object) => object.push(part),
             None => {
                 filled = size(&part);

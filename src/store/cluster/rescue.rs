@@ -7,16 +7,17 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::Sizes;
 use super::backend::Position;
-use super::checkpoint::{Origin, Part, UPLOADS, copy_meta, unreadable, upload};
+use super::checkpoint::{Origin, Part, copy_meta, unreadable, upload};
 use super::format::{FileNumber, Piece, Retained};
 use super::manifest::{ListedFile, Manifest};
-use super::node::{Content, INLINE_BYTES, read_held};
+use super::node::{Content, read_held};
 use super::packing::{into_objects, new_ranges};
 use super::spans::length;
 use super::writer::Writer;
 use crate::known_bugs::{Bug, is_in};
-use crate::store::{StoreError, parallel};
+use crate::store::StoreError;
 
 /// A rescue under way. It never calls the database, and can go on after its leader has ended.
 pub struct Rescue {
@@ -50,12 +51,12 @@ impl Rescue {
                 let path = format!("{dir}/{name}");
                 let content = confirmed.files.remove(&number);
                 let content = content.ok_or_else(|| StoreError::Broken(format!("the confirmed {path} is unknown")))?;
-                parts.extend(list_file(&mut manifest, path, number, &content)?);
+                parts.extend(list_file(&mut manifest, path, number, &content, mirror.sizes())?);
             }
             manifest.dirs.push(dir);
         }
         let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
-        objects.extend(into_objects(parts, |part| length(&part.range)));
+        objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()));
         Ok(Self { own, manifest, objects })
     }
 
@@ -72,10 +73,10 @@ impl Rescue {
             writer.mirror.counters.rescue_wall_ms.store(self.own.wall_ms, Ordering::Relaxed);
             return Ok(true);
         }
-        let next = self.objects.split_off(self.objects.len().saturating_sub(UPLOADS));
+        let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
         let mut outcome = Ok(false);
         for (uploaded, parts) in
-            parallel::map(next, |parts| (upload(&writer.mirror, writer.open_name().1, &parts), parts))
+            writer.mirror.in_parallel(next, |parts| (upload(&writer.mirror, writer.open_name().1, &parts), parts))
         {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.record(file, piece)),
@@ -104,15 +105,16 @@ fn list_file(
     path: String,
     number: FileNumber,
     content: &Content,
+    sizes: &Sizes,
 ) -> Result<Vec<Part>, StoreError> {
     let mut inline = Vec::new();
     let mut parts = Vec::new();
-    if content.sent < INLINE_BYTES && content.pieces.all().is_empty() {
+    if content.sent < sizes.inline_bytes && content.pieces.all().is_empty() {
         read_held(&content.local, &(0..content.sent), &mut inline).map_err(unreadable)?;
     } else {
         let file = Some(manifest.files.len());
         let part = |range| Part { file, from: Origin::Held(content.local.part(&range)), range };
-        parts.extend(new_ranges(content).into_iter().map(part));
+        parts.extend(new_ranges(content, sizes).into_iter().map(part));
     }
     let pieces = Arc::clone(&content.pieces);
     manifest.files.push(ListedFile { path, number, modified_ms: content.modified_ms, inline: inline.into(), pieces });

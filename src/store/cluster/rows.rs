@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use super::IS_SMALL;
 use super::format::Entry;
 use super::writer::Writer;
 use crate::engine::coordinator::recover::LoadedRows;
@@ -10,9 +9,6 @@ use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
 use crate::store::StoreError;
 use crate::store::meta::{CoordinatorStore, Startup, changes_rules, deletes_topic, encode_commit};
-
-/// Commits are refused while this much waits for the database, or for the replica.
-const MAX_WAITING_BYTES: usize = if IS_SMALL { 1 << 20 } else { 16 << 20 };
 
 pub struct ClusterRows {
     writer: Arc<Writer>,
@@ -35,7 +31,7 @@ impl ClusterRows {
     fn send(&mut self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
         let is_deletion = deletes_topic(&commit);
         let mut state = self.writer.mirror.state.lock();
-        if state.queue.bytes.max(state.unfolded_bytes) > MAX_WAITING_BYTES {
+        if state.queue.bytes.max(state.unfolded_bytes) > self.writer.mirror.sizes().max_waiting_bytes {
             return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
         }
         state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;

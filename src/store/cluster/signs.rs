@@ -64,7 +64,7 @@ impl Sign {
     }
 
     pub(super) fn decode(bytes: &[u8], name: ObjectName) -> Result<Self, StoreError> {
-        unseal(bytes, place(name), &|| format!("the sign {name} in the bucket"), |_, mut from| {
+        unseal(bytes, place(name), VERSION, &|| format!("the sign {name} in the bucket"), |_, mut from| {
             Some(Self {
                 node: from.i32()?,
                 at: Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? },

@@ -19,7 +19,6 @@ use super::checkpoint::upload_state;
 use super::format::{Group, ObjectName, Retained, decode_list};
 use super::manifest::Manifest;
 use super::mirror::Mirror;
-use super::packing::OBJECT_BYTES;
 use super::writer::Writer;
 use crate::engine::SortedMap;
 use crate::engine::fields::{self, Reader};
@@ -140,11 +139,11 @@ impl Writer {
         let mut end = after;
         let mut bytes = 0;
         let mut wall_ms = 0;
-        while end.number + 1 < before && bytes < OBJECT_BYTES {
+        while end.number + 1 < before && bytes < self.mirror.sizes().object_bytes {
             let read = self.control.lock().read(end)?;
             let began = end;
             for row in read.into_iter().take_while(|row| row.at.number < before) {
-                let Some(group) = successor(end, &row)? else { break };
+                let Some(group) = successor(end, &row, self.mirror.setup.format)? else { break };
                 wall_ms = group.wall_ms;
                 bytes += row.body.len() as u64;
                 end = row.at;
@@ -160,8 +159,8 @@ impl Writer {
 }
 
 /// Decodes the row if it directly follows `end`.
-fn successor(end: Position, row: &Row) -> Result<Option<Group>, StoreError> {
-    let group = Group::decode(row)?;
+fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Group>, StoreError> {
+    let group = Group::decode(row, known)?;
     Ok((row.at.number == end.number + 1 && group.predecessor == end.writer).then_some(group))
 }
 
@@ -239,7 +238,8 @@ impl Moment {
                 if row.at.number <= end.number {
                     continue;
                 }
-                let group = successor(end, &row)?.ok_or_else(|| damaged("does not continue its checkpoint"))?;
+                let group = successor(end, &row, bucket.known_format)?
+                    .ok_or_else(|| damaged("does not continue its checkpoint"))?;
                 if group.wall_ms > self.wall_ms {
                     return Ok(mirror);
                 }

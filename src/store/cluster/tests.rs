@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::backend::{Position, Row};
 use super::cache::Local;
-use super::format::{Entry, Group, ObjectName, Piece, Retained, seal};
+use super::format::{Entry, FORMAT, Group, ObjectName, Piece, Retained, seal};
 use super::garbage::{MAX_TAILS, retain};
 use super::manifest::{ListedFile, Manifest};
 use super::node::Content;
@@ -71,15 +71,16 @@ fn manifest() -> Manifest {
 #[test]
 fn format_1_stays_readable() {
     let (group_bytes, manifest_bytes) = (include_bytes!("tests/group-1.bin"), include_bytes!("tests/manifest-1.bin"));
-    assert_eq!(Group::decode(&Row { at: AT, body: Bytes::from_static(group_bytes) }).unwrap(), group());
-    assert_eq!(Manifest::decode(manifest_bytes, AT).unwrap(), manifest());
+    assert_eq!(Group::decode(&Row { at: AT, body: Bytes::from_static(group_bytes) }, FORMAT).unwrap(), group());
+    assert_eq!(Manifest::decode(manifest_bytes, AT, FORMAT).unwrap(), manifest());
     assert_eq!((&*group().encode(AT).body, &*manifest().encode(AT)), (&group_bytes[..], &manifest_bytes[..]));
 }
 
 #[test]
 fn a_flipped_bit_a_cut_and_another_position_are_damage() {
     let decodes = |body: &[u8], at| {
-        Group::decode(&Row { at, body: Bytes::copy_from_slice(body) }).is_ok() || Manifest::decode(body, at).is_ok()
+        Group::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok()
+            || Manifest::decode(body, at, FORMAT).is_ok()
     };
     for whole in [group().encode(AT).body, manifest().encode(AT)] {
         assert!(decodes(&whole, AT) && !decodes(&whole, Position { lap: 0, ..AT }));
@@ -95,7 +96,7 @@ fn a_flipped_bit_a_cut_and_another_position_are_damage() {
 fn a_newer_format_is_named() {
     let claim = Group { entries: vec![Entry::Claim { node: 1, format: u8::MAX }], ..group() }.encode(AT);
     for row in [claim, Row { at: AT, body: seal(Writer::versioned(u8::MAX), AT) }] {
-        assert!(Group::decode(&row).unwrap_err().to_string().ends_with("start a newer release"));
+        assert!(Group::decode(&row, FORMAT).unwrap_err().to_string().ends_with("start a newer release"));
     }
 }
 
@@ -120,7 +121,8 @@ fn a_span_replaces_what_it_overlaps() {
     assert_eq!((listed(&spans).as_str(), spans.gaps(&(1..13))), ("a0..2 d4..12 ", vec![2..4, 12..13]));
 }
 
-/// An object holds 700 bytes here.
+const SMALL: super::Sizes = super::Sizes { object_bytes: 700, tolerated_waste_bytes: 1, ..super::Sizes::REAL };
+
 #[test]
 fn small_cached_pieces_are_uploaded_again_with_the_new_bytes() {
     for (ends, cached_from, sent, expected) in [
@@ -135,7 +137,7 @@ fn small_cached_pieces_are_uploaded_again_with_the_new_bytes() {
         let pieces = Arc::new(pieces(starts.zip(ends).map(|(start, end)| piece(1, start..*end, 700))));
         let mut content = Content { sent, pieces, ..Content::default() };
         content.local.put(cached_from..sent, Local::Memory(Bytes::new()));
-        assert_eq!(format!("{:?}", new_ranges(&content)), expected, "{ends:?}");
+        assert_eq!(format!("{:?}", new_ranges(&content, &SMALL)), expected, "{ends:?}");
     }
 }
 
@@ -154,7 +156,11 @@ fn the_emptiest_objects_are_repacked_until_little_is_wasted() {
     {
         let files: Vec<_> =
             (0..).zip(used).map(|(object, used)| file(0, b"", pieces([piece(object, 0..*used, 700)]))).collect();
-        assert_eq!(sparse_objects(&files).iter().map(|name| name.counter).collect::<Vec<_>>(), expected, "{used:?}");
+        assert_eq!(
+            sparse_objects(&files, &SMALL).iter().map(|name| name.counter).collect::<Vec<_>>(),
+            expected,
+            "{used:?}"
+        );
     }
 }
 

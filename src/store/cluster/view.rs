@@ -19,6 +19,7 @@ use super::mirror::Mirror;
 use super::node::Node;
 use crate::engine::SortedMap;
 use crate::engine::log::SegmentSettings;
+use crate::store::Sizes;
 use crate::store::disk::{Disk, File};
 
 /// Only the interval matters, because nothing is appended.
@@ -85,6 +86,11 @@ fn mark(node: &Node, range: &Range<u64>, is_needed: bool) {
 }
 
 impl View {
+    /// See [`Sizes::followed_bytes`](super::Sizes::followed_bytes).
+    pub fn max_followed_bytes(&self) -> u64 {
+        self.mirror.sizes().followed_bytes
+    }
+
     /// Call this, [`grow`](Self::grow) and [`currency`](Self::currency) only between two polls of a follower. On a leader
     /// the files have bytes that are not confirmed.
     pub fn for_reading(mirror: &Arc<Mirror>, dir: &str) -> Self {
@@ -161,6 +167,10 @@ impl Purpose {
 }
 
 impl Disk for View {
+    fn sizes(&self) -> Sizes {
+        self.mirror.cache.disk.sizes()
+    }
+
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         Ok(self.file(path)?)
     }

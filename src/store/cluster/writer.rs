@@ -8,7 +8,6 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use super::IS_SMALL;
 use super::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
 use super::bulk::Meter;
 use super::chain::{Chain, Resync};
@@ -20,10 +19,6 @@ use crate::engine::SortedSet;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 
-/// A group holds this much, or one larger entry. Larger groups are no faster, and keep small ones waiting.
-pub(super) const GROUP_BYTES: usize = if IS_SMALL { 2_000 } else { 1 << 20 };
-/// Followers wait for a larger entry for as long as it takes at this rate.
-const SLOWEST_BYTES_PER_MS: u64 = if IS_SMALL { 16 } else { 1 << 10 };
 const LONGEST_PAUSE_MS: u64 = 250;
 pub const DEPOSED: &str = "another broker has taken over";
 
@@ -115,7 +110,7 @@ impl Queue {
         self.deletions.front().is_some_and(|next| next.index == self.taken())
     }
 
-    fn take(&mut self) -> Taken {
+    fn take(&mut self, max_bytes: usize) -> Taken {
         let mut taken = Taken { begins_with_deletion: self.is_at_deletion(), ..Taken::default() };
         if taken.begins_with_deletion {
             self.formed_deletion_ms = self.deletions.pop_front().map(|deletion| deletion.wall_ms);
@@ -124,7 +119,7 @@ impl Queue {
         while !self.is_at_deletion()
             && let Some(next) = self
                 .entries
-                .pop_front_if(|next| bytes == 0 || bytes + next.as_ref().map_or(0, Entry::size) <= GROUP_BYTES)
+                .pop_front_if(|next| bytes == 0 || bytes + next.as_ref().map_or(0, Entry::size) <= max_bytes)
         {
             let Some(entry) = next else { return Taken { ends_at_cut: true, ..taken } };
             bytes += entry.size();
@@ -290,15 +285,15 @@ impl Writer {
         }
         let row = self.form(appender);
         let bytes = row.body.len() as u64;
-        if bytes > 2 * GROUP_BYTES as u64 {
-            let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / SLOWEST_BYTES_PER_MS);
+        if bytes > 2 * self.mirror.sizes().group_bytes as u64 {
+            let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / self.mirror.sizes().slowest_bytes_per_ms);
             self.sending_until_mono_ms.store(until_mono_ms, Ordering::Relaxed);
         }
         if !appender.chain.append(row)? {
             return Err(Unavailable::new("the journal does not end with this broker's last group".to_owned()));
         }
         self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
-        if bytes >= GROUP_BYTES as u64 / 2 {
+        if bytes >= self.mirror.sizes().group_bytes as u64 / 2 {
             self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
         }
         if appender.confirmed.0 < appender.formed.0 {
@@ -337,10 +332,10 @@ impl Writer {
         let mut state = self.mirror.state.lock();
         let queue = &mut state.queue;
         let Taken { entries, begins_with_deletion, ends_at_cut } =
-            if appender.failures == 0 { queue.take() } else { Taken::default() };
+            if appender.failures == 0 { queue.take(setup.sizes.group_bytes) } else { Taken::default() };
         if is_in(Bug::RetriedGroupGrows) && appender.failures > 0 {
             // These entries were added to the retried group, but the journal has its first version.
-            drop(queue.take());
+            drop(queue.take(setup.sizes.group_bytes));
         }
         queue.groups += 1;
         appender.formed = (queue.taken(), queue.groups);

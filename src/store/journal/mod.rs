@@ -29,25 +29,20 @@ pub use stored::StoredJournal;
 use crate::engine::batch::AssignedBatch;
 use crate::engine::{PartitionId, SortedMap};
 use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::log::{LogPosition, SyncJob};
+use crate::store::{Sizes, StoreError};
 use format::{END_BYTES, GroupHeader, HEADER_BYTES, Held};
 
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
-/// The size of a new half. It is small to keep startup fast.
-const FIRST_BYTES: usize = if cfg!(simulator) { 6 * BLOCK_BYTES } else { 128 << 10 };
-/// A half grows by at most this much with one write.
-const STEP_BYTES: usize = 4 * FIRST_BYTES;
-/// The size limit of an entry. For a larger append, flushing the segment is cheaper than copying it here.
-pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
-/// The size limit of the queue. Beyond it, files are flushed directly, so a slow disk cannot exhaust memory.
-const QUEUE_BYTES: usize = 32 * SMALL_BYTES;
-/// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
-const SETTLE_BYTES: u64 = if cfg!(simulator) { 48 << 10 } else { 4 << 20 };
-/// With many files to flush, settling waits for this many bytes for each of them.
-const SETTLE_BYTES_PER_FILE: u64 = SETTLE_BYTES / 8;
+/// A half grows by at most this many times its first size with one write.
+const GROWTH_PER_WRITE: usize = 4;
+/// The queue holds this many of the largest entries. Beyond that, files are flushed directly, so a slow disk cannot exhaust
+/// memory.
+const QUEUED_ENTRIES: usize = 32;
+/// The wait for a settlement grows in proportion to the files that it flushes beyond this many.
+const FILES_PER_SETTLEMENT: u64 = 8;
 
 /// Whether a name in the data directory is a journal file, or holds entries saved for a damaged partition.
 pub fn is_journal_file(name: &str) -> bool {
@@ -133,7 +128,8 @@ impl Group {
 impl Journal {
     /// Whether an entry of this size can be queued now.
     pub fn accepts(&self, bytes: usize) -> bool {
-        self.halves.is_some() && bytes <= SMALL_BYTES && self.queued_bytes < QUEUE_BYTES
+        let Some(halves) = &self.halves else { return false };
+        bytes <= halves.sizes.entry_bytes && self.queued_bytes < QUEUED_ENTRIES * halves.sizes.entry_bytes
     }
 
     /// Queues commits that SQLite has written. If `redo` is missing or does not fit, the write-ahead log is flushed
@@ -222,8 +218,10 @@ impl Journal {
 
     /// Whether enough has been written to settle, or the other half waits for it.
     pub fn is_settlement_due(&self) -> bool {
-        let enough = SETTLE_BYTES.max(SETTLE_BYTES_PER_FILE * self.unsettled_logs.len() as u64);
-        self.halves.as_ref().is_some_and(|halves| halves.unsettled_bytes >= enough || !halves.is_other_settled())
+        let Some(halves) = &self.halves else { return false };
+        let files = FILES_PER_SETTLEMENT.max(self.unsettled_logs.len() as u64);
+        let enough_bytes = halves.sizes.settle_bytes / FILES_PER_SETTLEMENT * files;
+        halves.unsettled_bytes >= enough_bytes || !halves.is_other_settled()
     }
 
     /// Returns the files to flush. The previous settlement must be [`settled`](Self::settled).
@@ -276,6 +274,7 @@ struct Half {
 /// system's metadata, which makes it several times faster than an append.
 struct Halves {
     id: u64,
+    sizes: Sizes,
     active: Half,
     other: Half,
     /// Where the next group begins in the active half.
@@ -334,15 +333,16 @@ impl Extension {
 impl Half {
     fn create(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
         let file = disk.create(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
-        let extension = Extension { half: Self { name, file, bytes: 0 }, bytes: FIRST_BYTES };
+        let bytes = disk.sizes().new_half_bytes;
+        let extension = Extension { half: Self { name, file, bytes: 0 }, bytes };
         extension.write()?;
-        Ok(Self { bytes: FIRST_BYTES, ..extension.half })
+        Ok(Self { bytes, ..extension.half })
     }
 
     /// Only the front of an existing file is relied on: a crash may have left holes where it was growing.
     fn reuse(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
         let file = disk.open(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
-        Ok(Self { name, file, bytes: FIRST_BYTES })
+        Ok(Self { name, file, bytes: disk.sizes().new_half_bytes })
     }
 
     fn write(&self, blocks: &[u8], position: usize) -> Result<(), StoreError> {
@@ -360,6 +360,7 @@ impl Halves {
         }
         Ok(Self {
             id,
+            sizes: disk.sizes(),
             active,
             other,
             position: 0,
@@ -436,9 +437,10 @@ impl Halves {
     }
 
     fn next_extension(&mut self) -> Option<Extension> {
-        let bytes = self.target_bytes.saturating_sub(self.other.bytes).min(STEP_BYTES);
+        let bytes =
+            self.target_bytes.saturating_sub(self.other.bytes).min(GROWTH_PER_WRITE * self.sizes.new_half_bytes);
         // Optional growth stops once the next entry may not fit, because it would block the swap.
-        self.is_extending = bytes > 0 && (self.must_grow() || self.free_bytes() > SMALL_BYTES + END_BYTES);
+        self.is_extending = bytes > 0 && (self.must_grow() || self.free_bytes() > self.sizes.entry_bytes + END_BYTES);
         self.is_extending.then(|| Extension { half: self.other.clone(), bytes })
     }
 

@@ -90,12 +90,12 @@ fn apply(
 ) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     let logs = write(disk, stored, rows)?;
     let flush = Flush::of(&**disk, logs.len());
-    let replayed = finish(logs, stored, ends, flush)?;
+    let replayed = finish(&**disk, logs, stored, ends, flush)?;
     if flush == Flush::Each || disk.sync_all().is_ok() {
         return Ok(replayed);
     }
     // The failure may be that of another program's file. Ours are written again, and each flush reports its own error.
-    finish(write(disk, stored, rows)?, stored, ends, Flush::Each)
+    finish(&**disk, write(disk, stored, rows)?, stored, ends, Flush::Each)
 }
 
 type WrittenLogs = SortedMap<PartitionId, (Redo, ReplayedLog)>;
@@ -125,6 +125,7 @@ fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Res
 }
 
 fn finish(
+    disk: &dyn Disk,
     logs: WrittenLogs,
     stored: &StoredJournal,
     ends: Ends,
@@ -137,7 +138,7 @@ fn finish(
         }
         Ok((part, replayed))
     };
-    crate::store::parallel::map(logs.into_iter().collect(), finish).into_iter().collect()
+    crate::store::parallel::map(disk.sizes().threads, logs.into_iter().collect(), finish).into_iter().collect()
 }
 
 impl ReplayedLog {

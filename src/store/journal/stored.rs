@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::FILES;
 use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
-use super::{FILES, FIRST_BYTES};
 use crate::engine::{SortedMap, sort_by_key};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
@@ -50,7 +50,7 @@ impl StoredJournal {
         let mut halves = Vec::new();
         for name in FILES {
             let bytes = size_if_there(disk, Path::new(name)).map_err(|error| StoreError::from_read(name, &error))?;
-            if bytes.is_none_or(|bytes| bytes < FIRST_BYTES as u64) {
+            if bytes.is_none_or(|bytes| bytes < disk.sizes().new_half_bytes as u64) {
                 return Err(journal_damaged(&format!(
                     "{name} is missing or cut short, and the last stop was not clean"
                 )));

@@ -3,6 +3,8 @@
 use super::*;
 use crate::store::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
 
+const FIRST_BYTES: usize = Sizes::REAL.new_half_bytes;
+const SMALL_BYTES: usize = Sizes::REAL.entry_bytes;
 const ID: u64 = 7;
 const END: LogPosition = LogPosition { base: 1, pos: 2, offset: 3 };
 
@@ -220,7 +222,7 @@ fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
     for _ in 0..100 {
         fixture.journal.add_rows(Some(vec![1; SMALL_BYTES]));
     }
-    assert!(fixture.journal.queued_bytes < QUEUE_BYTES + SMALL_BYTES && !fixture.journal.accepts(1));
+    assert!(fixture.journal.queued_bytes < QUEUED_ENTRIES * SMALL_BYTES + SMALL_BYTES && !fixture.journal.accepts(1));
     let mut flushes = Vec::new();
     while let Some(group) = fixture.journal.next_group() {
         flushes.extend(group.flushes_rows.then_some(group.last_entry));

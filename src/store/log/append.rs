@@ -15,7 +15,7 @@ use crate::engine::partition::Aborted;
 use crate::engine::{Offset, batch};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::disk::Way;
+use crate::store::disk::FlushRoute;
 use crate::store::log::segment::{Handle, LogDir, Segment, path_text};
 use crate::store::log::window::as_u64;
 use crate::store::log::{FileState, Log, LogPosition, ReadMode};
@@ -308,9 +308,9 @@ impl SyncJob {
     }
 
     /// Says whether the job must be [run](Self::run), without waiting.
-    pub fn way(&self) -> Way {
-        let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return Way::Flush };
-        file.way_to(self.end.pos)
+    pub fn route(&self) -> FlushRoute {
+        let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return FlushRoute::Sync };
+        file.flush_route(self.end.pos)
     }
 
     /// The offset below which the log is durable when this job is done.

@@ -42,8 +42,6 @@ use super::this_boot::ThisBoot;
 use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 
-/// An idle store checkpoints after this many commits. The simulator uses fewer because its runs are short.
-const CHECKPOINT_IDLE_COMMITS: u64 = if cfg!(simulator) { 8 } else { 64 };
 /// A write-ahead log of this length is checkpointed even under load. All requests wait a few milliseconds for a
 /// checkpoint, but a longer log takes more space and slows startup after a crash.
 const CHECKPOINT_FORCED_BYTES: u64 = 12 << 20;
@@ -158,7 +156,7 @@ impl Meta {
         let (db, disk, folds) = (&self.db, &*self.disk, self.recent_commits());
         match &mut self.journal {
             Some(BesideJournal { recent, .. }) if is_journaled && recent.has_room_for(statements, disk) => {
-                recent.commit(db, number, statements)?;
+                recent.commit(db, number, statements, &disk.sizes())?;
             }
             beside => {
                 let commit = |checksum: &mut Checksum, known: &mut redo::KnownRows| {
@@ -240,7 +238,7 @@ impl CoordinatorStore for Meta {
     }
 
     fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
-        let mut is_due = idle && self.written.saturating_sub(self.checkpointed) >= CHECKPOINT_IDLE_COMMITS;
+        let mut is_due = idle && self.written.saturating_sub(self.checkpointed) >= self.disk.sizes().idle_commits;
         if self.written.saturating_sub(self.measured) >= if idle { 1 } else { MEASURE_COMMITS } {
             self.measured = self.written;
             is_due |= self.wal_bytes()? >= CHECKPOINT_FORCED_BYTES;

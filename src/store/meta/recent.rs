@@ -10,21 +10,16 @@ use rusqlite::{Connection, Error};
 use super::checksum::{Checksum, damaged, unreadable};
 use super::redo::{self, KnownRows};
 use crate::engine::fields::Reader;
-use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::{Sizes, StoreError};
 
 /// Earlier releases see an empty table, because they refuse the version in which it has rows.
 pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER PRIMARY KEY, body BLOB NOT NULL)";
 
-/// This limits how long a fold takes, which is a few milliseconds if no row changes twice.
-pub(super) const SLOTS: usize = if cfg!(simulator) { 5 } else { 128 };
-/// A slot fills a page of 1 KiB. All have the same size, because SQLite then overwrites one without touching another page.
-const SLOT_BYTES: usize = if cfg!(simulator) { 200 } else { 980 };
-/// The free space below which no slot is created. It is many times what all slots take.
-const MIN_FREE_BYTES: u64 = 16 * (SLOTS * SLOT_BYTES) as u64;
+/// No slot is created unless the disk has this many times the space that all slots take.
+const FREE_SPACE_FACTOR: usize = 16;
 /// The checksum, the commit's number, and the length of the statements in this slot.
 const HEADER_BYTES: usize = 16;
-const CONTENT_BYTES: usize = SLOT_BYTES - HEADER_BYTES;
 
 /// The commits that are not folded yet.
 #[derive(Default)]
@@ -37,8 +32,8 @@ pub(super) struct Recent {
     created_slots: usize,
 }
 
-fn slots_for(statements: &[u8]) -> usize {
-    statements.len().div_ceil(CONTENT_BYTES).max(1)
+fn slots_for(statements: &[u8], sizes: &Sizes) -> usize {
+    statements.len().div_ceil(sizes.slot_bytes - HEADER_BYTES).max(1)
 }
 
 /// It covers the slot's key, so that a damaged one is noticed too.
@@ -58,19 +53,28 @@ impl Recent {
     /// A new slot makes the database grow, which would keep a full disk from reusing the write-ahead log. So none is created
     /// unless the disk is known to have space.
     pub(super) fn has_room_for(&self, statements: &[u8], disk: &dyn Disk) -> bool {
-        let end = self.used_slots + slots_for(statements);
-        end <= self.created_slots || end <= SLOTS && disk.free_bytes().is_ok_and(|free| free >= MIN_FREE_BYTES)
+        let sizes = disk.sizes();
+        let end = self.used_slots + slots_for(statements, &sizes);
+        let needed_bytes = (FREE_SPACE_FACTOR * sizes.recent_slots * sizes.slot_bytes) as u64;
+        let has_space = || disk.free_bytes().is_ok_and(|free| free >= needed_bytes);
+        end <= self.created_slots || end <= sizes.recent_slots && has_space()
     }
 
     /// Commits the statements. A transaction may still be open after a failure.
-    pub(super) fn commit(&mut self, db: &Connection, number: u64, statements: &[u8]) -> Result<(), Error> {
-        let slots = self.used_slots..self.used_slots + slots_for(statements);
+    pub(super) fn commit(
+        &mut self,
+        db: &Connection,
+        number: u64,
+        statements: &[u8],
+        sizes: &Sizes,
+    ) -> Result<(), Error> {
+        let slots = self.used_slots..self.used_slots + slots_for(statements, sizes);
         if slots.len() > 1 {
             db.prepare_cached("BEGIN")?.raw_execute()?;
         }
-        let mut contents = statements.chunks(CONTENT_BYTES);
+        let mut contents = statements.chunks(sizes.slot_bytes - HEADER_BYTES);
         for slot in slots.clone() {
-            self.write_slot(db, slot, number, contents.next().unwrap_or_default())?;
+            self.write_slot(db, slot, number, contents.next().unwrap_or_default(), sizes)?;
         }
         if slots.len() > 1 {
             db.prepare_cached("COMMIT")?.raw_execute()?;
@@ -81,11 +85,18 @@ impl Recent {
         Ok(())
     }
 
-    fn write_slot(&self, db: &Connection, slot: usize, number: u64, content: &[u8]) -> Result<(), Error> {
+    fn write_slot(
+        &self,
+        db: &Connection,
+        slot: usize,
+        number: u64,
+        content: &[u8],
+        sizes: &Sizes,
+    ) -> Result<(), Error> {
         let (Ok(key), Ok(length)) = (i64::try_from(slot), u32::try_from(content.len())) else {
             return Err(Error::InvalidQuery);
         };
-        let mut body = [0; SLOT_BYTES];
+        let mut body = vec![0; sizes.slot_bytes];
         let (checksum, summed) = body.split_at_mut(HEADER_BYTES + content.len()).0.split_at_mut(4);
         let mut fields = &mut *summed;
         for field in [&number.to_be_bytes()[..], &length.to_be_bytes(), content] {

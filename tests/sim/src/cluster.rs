@@ -240,7 +240,7 @@ impl Cluster {
     /// Reads unsent appends into an object, and uploads objects in any order. A flush sends what a failed upload leaves.
     fn step_upload(&mut self) {
         let Self { dice, leader: Some(Leader { writer, packs, .. }), bulk_bytes, .. } = self else { return };
-        packs.extend(Pack::of(&writer.bulk_files()).into_iter().flatten());
+        packs.extend(Pack::of(writer, &writer.bulk_files()).into_iter().flatten());
         *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(Pack::upload).sum::<usize>();
     }
 

@@ -27,6 +27,7 @@ use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::harness::{Db, Harness, invariants};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
+use crate::sizes::small_options;
 use crate::store::StoreError;
 use crate::store::error::is_failed_read;
 use crate::store::faults::{DiskFault, Operation, Rule};
@@ -98,7 +99,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         journal_bytes: dice.pick(&JOURNAL_BYTES),
         segment_bytes: dice.pick(&[300, 800]),
         checkpoint_bytes: dice.pick(&[500, 64 << 20]),
-        ..HarnessOptions::default()
+        ..small_options()
     };
     let cluster = mode.cluster(&mut dice);
     cluster.iter().for_each(|cluster| cluster.borrow_mut().reading.compacted = Some(check_not_aborted));

@@ -17,6 +17,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
 use crate::runtime::partition::published::Availability;
+use crate::sizes::small_options;
 use crate::store::StoreError;
 use crate::store::damage_notes::ReadAt;
 use crate::store::disk::{read_file, replace_file};
@@ -57,8 +58,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     let cluster = (mode == Mode::Cluster).then(|| Cluster::new(seed, rates).shared());
     let db = cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db);
     // A journal would put the flipped bits right.
-    let options =
-        HarnessOptions { segment_bytes: 900, checkpoint_bytes: 1_000, journal_bytes: 0, ..HarnessOptions::default() };
+    let options = HarnessOptions { segment_bytes: 900, checkpoint_bytes: 1_000, journal_bytes: 0, ..small_options() };
     let mut harness = Harness::on(options, db);
     harness.tracing = false;
     let part = harness.topic("t", 1)[0];

@@ -23,7 +23,7 @@ use crate::runtime::harness::Harness;
 use crate::runtime::messages::{
     Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TopicKey,
 };
-use crate::store::journal::SMALL_BYTES;
+use crate::sizes::STORE;
 use crate::swarm::Swarm;
 
 #[derive(Debug, Clone)]
@@ -408,7 +408,7 @@ fn append(
     number: u64,
     protocol: TxnProtocol,
 ) -> Append {
-    let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { SMALL_BYTES } else { 0 });
+    let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { STORE.entry_bytes } else { 0 });
     let entry = |n: i32| Entry { value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()), ..Entry::default() };
     let entries: Vec<Entry> = (0..records).map(entry).collect();
     let plain = header(records);

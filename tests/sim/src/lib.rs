@@ -34,6 +34,7 @@ pub mod process;
 pub mod reader;
 pub mod run;
 pub mod seeds;
+pub mod sizes;
 pub mod swarm;
 pub mod sweep;
 pub mod vfs;

@@ -23,6 +23,8 @@ use crate::cluster::{Cluster, Rates};
 use crate::engine::Outcome;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::seeds::violation_of;
+use crate::sizes::small_disk;
+use crate::sizes::small_options;
 use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::{MemDisk, PowerCut};
@@ -94,7 +96,7 @@ pub fn run(every: usize, skip: usize, threads: usize) -> Report {
     play::name_thread(0);
     let used = used_disk();
     for (scenario, journal_bytes, order, apart) in TESTED {
-        let disk = if scenario == Scenario::Birth { MemDisk::default() } else { used.clone() };
+        let disk = if scenario == Scenario::Birth { small_disk() } else { used.clone() };
         let stage = Arc::new(Stage { scenario, how: how(journal_bytes), order, disk });
         let changes = stage.play((None, None), false).map(|played| played.changes);
         let changes = changes.unwrap_or_else(|why| panic!("{scenario:?} in peace: {why}"));
@@ -166,12 +168,12 @@ fn work(number: usize, next: &AtomicUsize, points: &[Point], shared: &Mutex<Repo
 }
 
 fn how(journal_bytes: u64) -> HarnessOptions {
-    HarnessOptions { journal_bytes, segment_bytes: 1_400, ..HarnessOptions::default() }
+    HarnessOptions { journal_bytes, segment_bytes: 1_400, ..small_options() }
 }
 
 /// Returns a disk that holds the topic after a clean shutdown.
 fn used_disk() -> MemDisk {
-    let mut play = Play::on(how(JOURNAL), Order::Rows, MemDisk::default(), (None, None), false);
+    let mut play = Play::on(how(JOURNAL), Order::Rows, small_disk(), (None, None), false);
     play.create();
     play.harness.stop();
     assert_eq!(play.harness.broken, None);

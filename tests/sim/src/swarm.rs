@@ -5,6 +5,7 @@ use crate::config::Durability;
 use crate::dice::Dice;
 use crate::engine::partition::TxnProtocol;
 use crate::runtime::harness::build::HarnessOptions;
+use crate::sizes::small_options;
 
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
 pub const JOURNAL_BYTES: [u64; 8] = [0, 48 << 10, 48 << 10, 96 << 10, 96 << 10, 192 << 10, 192 << 10, 384 << 10];
@@ -88,7 +89,7 @@ impl Swarm {
                 segment_bytes: dice.pick(&[400, 1_500, 6_000, 1 << 20]),
                 checkpoint_bytes: dice.pick(&[300, 2_000, 64 << 20]),
                 protocol: dice.pick(&[TxnProtocol::Classic, TxnProtocol::EpochPerTransaction]),
-                ..HarnessOptions::default()
+                ..small_options()
             },
             turns: dice.pick(&[300, 1_000, 3_000]),
             kill,
@@ -132,7 +133,7 @@ impl Swarm {
     #[must_use]
     pub fn calm() -> Self {
         Self {
-            how: HarnessOptions::default(),
+            how: small_options(),
             turns: 0,
             kill: 0,
             cut: 0,

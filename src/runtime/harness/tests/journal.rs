@@ -11,9 +11,10 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::group;
 use crate::runtime::messages::{Command, PartitionMessage};
 use crate::runtime::partition::published::Availability;
+use crate::store::Sizes;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::{FILES, SMALL_BYTES, is_kept_file};
+use crate::store::journal::{FILES, is_kept_file};
 use crate::store::mem_disk::PowerCut;
 
 /// Values of `journal_bytes`: with a journal and without.
@@ -104,7 +105,7 @@ fn small_and_large_appends_are_all_acknowledged_in_order() {
         for step in (0..5).map(|n| steps >> (2 * n) & 3) {
             match step {
                 0 => requested.push(harness.send_plain("small", p)),
-                1 => requested.push(harness.send_plain(&"L".repeat(SMALL_BYTES), p)),
+                1 => requested.push(harness.send_plain(&"L".repeat(Sizes::REAL.entry_bytes), p)),
                 2 => harness.sync_part(p),
                 _ => harness.write_group(),
             }

@@ -4,7 +4,7 @@ use crate::engine::{Outcome, PartitionId, Refusal};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::id;
-use crate::store::journal::SMALL_BYTES;
+use crate::store::Sizes;
 use crate::store::mem_disk::PowerCut;
 
 /// The value of `checkpoint_bytes`. A batch here has about eighty bytes.
@@ -112,7 +112,7 @@ impl Harness {
 
 #[test]
 fn a_stalled_journal_stops_appends_at_the_bound_and_loses_none() {
-    const LARGE: usize = SMALL_BYTES + 1;
+    const LARGE: usize = Sizes::REAL.entry_bytes + 1;
     // The bytes of the first value and of the later ones, the number of partitions, and their bound in points.
     for (first, later, partitions, points) in [(1, 1, 1, 2), (1, LARGE, 1, 2), (LARGE, LARGE, 1, 3), (1, 1, 64, 32)] {
         let (one, rounds) = (later as u64 + A_BATCH, 40);

@@ -7,9 +7,10 @@ use super::ordering::ready;
 use crate::engine::{Outcome, PartitionId, Refusal};
 use crate::runtime::harness::Harness;
 use crate::runtime::partition::published::Availability;
+use crate::store::Sizes;
 use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::{BLOCK_BYTES, FILES, SMALL_BYTES};
+use crate::store::journal::{BLOCK_BYTES, FILES};
 use crate::store::mem_disk::PowerCut;
 use crate::store::names::THIS_BOOT;
 
@@ -118,7 +119,7 @@ fn a_restart_after_a_failed_flush_counts_as_a_power_cut() {
         if !can_remove {
             harness.disk.faults().add(Rule::always(Operation::Remove, THIS_BOOT, DiskFault::Io));
         }
-        harness.send_plain(&"L".repeat(SMALL_BYTES), part);
+        harness.send_plain(&"L".repeat(Sizes::REAL.entry_bytes), part);
         harness.run_until_idle();
         assert!(harness.broken.is_some() && harness.disk.has_lost_writes());
         assert_eq!(harness.disk.exists(Path::new(THIS_BOOT)).unwrap(), !can_remove);

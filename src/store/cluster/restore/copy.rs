@@ -69,14 +69,14 @@ pub fn restore_into(
     let original = &plan.survey.bucket;
     let mut manifest = plan.manifest().clone();
     copy.begin_copy_of(original)?;
-    let mut missing_objects = copy_objects(original, &copy, &manifest, progress)?;
+    let mut missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
     let highest = copy.data()?.last().map_or(0, |(name, _)| name.claim).max(plan.survey.choice.highest.number);
     let number = highest.saturating_add(LEAP);
     let moment = &plan.survey.choice.moment;
     if plan.takes_moment() && moment.has_tail() {
         manifest = moment.upload(setup, original, &copy, manifest, number - 1)?;
         // The tail names the objects of large appends.
-        missing_objects = copy_objects(original, &copy, &manifest, progress)?;
+        missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
     }
     if missing_objects > 0 && !request.force {
         return refused(missing_advice(missing_objects));
@@ -96,6 +96,7 @@ pub fn restore_into(
 
 /// Returns how many objects are missing or wrong in the original.
 fn copy_objects(
+    setup: &Setup,
     original: &Bucket,
     copy: &Bucket,
     manifest: &Manifest,
@@ -116,9 +117,9 @@ fn copy_objects(
     let mut missing = 0;
     for next in objects.chunks(COPIES) {
         progress(Progress::Bytes { doing: "copying", done, total });
-        for is_copied in
-            parallel::map(next.iter().collect(), |(name, pieces)| copy_object(original, copy, name, pieces))
-        {
+        for is_copied in parallel::map(setup.cache.sizes().threads, next.iter().collect(), |(name, pieces)| {
+            copy_object(original, copy, name, pieces)
+        }) {
             missing += usize::from(!is_copied?);
         }
         done += next.iter().map(size).sum::<u64>();

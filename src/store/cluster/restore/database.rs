@@ -1,7 +1,5 @@
 //! What a restore needs to know about the database, and what it takes from there.
 
-use std::sync::Arc;
-
 use super::refused;
 use crate::store::StoreError;
 use crate::store::cluster::backend::{Bounds, Position, SharedJournal};
@@ -23,6 +21,7 @@ const WATCHES: usize = 5;
 pub(super) struct Database {
     journal: Box<dyn SharedJournal>,
     bounds: Bounds,
+    known_format: u8,
     pub(super) halted: Option<String>,
 }
 
@@ -42,7 +41,7 @@ pub(super) fn find_bucket(setup: &Setup, id: Option<&String>) -> Result<Bucket, 
             return refused("the prefix in cluster.bucket has several folders, so it is not that of one cluster");
         }
     };
-    Ok(Bucket::new(Arc::clone(&setup.objects), id))
+    Ok(Bucket::of(setup, id))
 }
 
 /// Returns the cluster in the bucket, and its database unless that is empty.
@@ -54,7 +53,7 @@ pub(super) fn find_cluster(setup: &Setup) -> Result<(Bucket, Option<Database>), 
     }
     let bucket = find_bucket(setup, Some(&identity.id))?;
     let bounds = journal.bounds()?;
-    Ok((bucket, Some(Database { journal, bounds, halted: identity.halted })))
+    Ok((bucket, Some(Database { journal, bounds, known_format: setup.format, halted: identity.halted })))
 }
 
 impl Database {
@@ -113,7 +112,7 @@ impl Database {
         for lap in (0.max(last.lap - 1)..=last.lap).rev() {
             let after = Position { number: last.number - LAST_GROUPS, lap, ..last };
             for row in self.journal.read(after)?.iter().filter(|row| row.at.writer == last.writer) {
-                match Group::decode(row) {
+                match Group::decode(row, self.known_format) {
                     Ok(group) if group.entries.contains(&Entry::Resign) => return Ok(true),
                     // Reading the journal reports damage.
                     Err(error) if !is_damage(&error) => return Err(error),
@@ -164,7 +163,8 @@ impl Database {
     /// Fails with `Damaged` if the chain is broken after `at`.
     fn check_successor(&mut self, at: Position) -> Result<(), StoreError> {
         let next = self.journal.read(at)?.into_iter().next().filter(|row| row.at.number == at.number + 1);
-        let predecessor = next.map(|row| Group::decode(&row)).transpose()?.map(|group| group.predecessor);
+        let predecessor =
+            next.map(|row| Group::decode(&row, self.known_format)).transpose()?.map(|group| group.predecessor);
         if predecessor == Some(at.writer) || at.number >= self.bounds.last.number || self.has_grown()? {
             return Ok(());
         }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
+use crate::store::Sizes;
 use crate::store::disk::{Disk, File};
 
 /// A simulated disk that counts the bytes read.
@@ -71,6 +72,10 @@ impl File for CountingFile {
 }
 
 impl Disk for Counting {
+    fn sizes(&self) -> Sizes {
+        self.disk.sizes()
+    }
+
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         Ok(self.wrap(path, self.disk.open(path)?))
     }

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::store::meta::recent::SLOTS;
+use crate::store::Sizes;
 
 const JOURNAL_BYTES: u64 = 1 << 20;
 
@@ -76,9 +76,9 @@ fn a_small_commit_writes_one_page() {
         meta.commit(&rows(&[(0, 1, 0, true), (3, 1, 0, true), (4, 1, 0, true)], order, 0)).unwrap();
         (meta.wal_bytes().unwrap() - before) / (1024 + 24)
     };
-    let pages: Vec<u64> = (0..=2 * SLOTS as u64).map(&mut pages_of_commit).collect();
+    let pages: Vec<u64> = (0..=2 * Sizes::REAL.recent_slots as u64).map(&mut pages_of_commit).collect();
     // The first commits create the slots, and the next one folds them.
-    assert_eq!(pages[SLOTS + 1..], [1; SLOTS]);
+    assert_eq!(pages[Sizes::REAL.recent_slots + 1..], [1; Sizes::REAL.recent_slots]);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_fold_that_finds_the_disk_full_loses_nothing() {
     let root = flips::directory();
     let (mut meta, _) = start(root.path(), JOURNAL_BYTES).unwrap();
     let commit = |meta: &mut Meta, part| meta.commit(&rows(&[(3, 1, part, true)], 1, 500));
-    let slots = i64::try_from(SLOTS).unwrap();
+    let slots = i64::try_from(Sizes::REAL.recent_slots).unwrap();
     assert!((0..slots).all(|part| commit(&mut meta, part).is_ok()));
     meta.db.pragma_update(None, "max_page_count", 1).unwrap();
     assert!(matches!(commit(&mut meta, slots), Err(StoreError::Full(_))));

@@ -3,9 +3,9 @@
 use super::{Cluster, Rates};
 use crate::engine::{Outcome, PartitionId, Producer, ReplyTo};
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::group;
 use crate::runtime::messages::Command;
+use crate::sizes::small_options;
 
 /// The producer of id `a`, which has written to the only partition of a topic that is deleted since; that of `b`, which
 /// has written to `part`; and `part`.
@@ -38,7 +38,7 @@ const QUESTIONS: [(&str, Question); 8] = [
 pub fn run() {
     for (name, question) in QUESTIONS {
         let cluster = Cluster::new(0, Rates::default()).shared();
-        let mut harness = Harness::on(HarnessOptions::default(), Cluster::db(&cluster));
+        let mut harness = Harness::on(small_options(), Cluster::db(&cluster));
         let (gone, part) = (harness.topic("gone", 1)[0], harness.topic("kept", 1)[0]);
         let producers = [harness.init("a"), harness.init("b")];
         for (id, producer, part) in [("a", producers[0], gone), ("b", producers[1], part)] {

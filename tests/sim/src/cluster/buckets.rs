@@ -104,7 +104,8 @@ impl World {
         let file = self.leader.disk.open(Path::new(LOG)).unwrap();
         file.write_at(&[IoSlice::new(&bytes)], file.size().unwrap()).unwrap();
         if self.cluster.dice.once_in(2)
-            && let Some(pack) = Pack::of(&self.leader.leadership.writer.bulk_files()).unwrap()
+            && let Some(pack) =
+                Pack::of(&self.leader.leadership.writer, &self.leader.leadership.writer.bulk_files()).unwrap()
         {
             is_done(pack.upload().map(drop));
         }

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use super::{Cluster, Did, Rates};
 use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
 use crate::engine::{Now, TopicId};
+use crate::sizes::small_disk;
 use crate::store::StoreError;
 use crate::store::cluster::{ClusterDisk, ClusterRows, Writer, export};
 use crate::store::disk::{Disk, read_file};
-use crate::store::mem_disk::MemDisk;
 use crate::store::meta::CoordinatorStore;
 use crate::vfs;
 
@@ -138,7 +138,7 @@ impl World {
 
     fn check(&self, wall_ms: i64, expected: &State) {
         let mut alone = self.cluster.fork_bucket();
-        let files = MemDisk::default();
+        let files = small_disk();
         let exported = export(&alone.process().setup(), Some(wall_ms), &files, &|_| {}).unwrap();
         assert_eq!(exported.wall_ms, wall_ms, "the state before a deletion is not saved");
         assert_eq!(files.content(Path::new(LOG)).unwrap(), expected.log, "the export as of {wall_ms}");

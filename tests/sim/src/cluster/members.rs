@@ -16,8 +16,8 @@ use crate::metrics::Metrics;
 use crate::runtime::access::AccessChange;
 use crate::runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Command, Reply};
+use crate::sizes::small_options;
 use crate::store::StoreError;
 use crate::store::cluster::backend::MEMBER_MS;
 use crate::store::cluster::{Claimed, FORMAT, Follower, Warmer};
@@ -53,7 +53,7 @@ impl World {
         let mut cluster = Cluster::new(seed, rates);
         (cluster.limits.cache_bytes, cluster.has_sound_caches) = (1 << 30, true);
         let cluster = cluster.shared();
-        let harness = Harness::on(HarnessOptions::default(), Cluster::db(&cluster));
+        let harness = Harness::on(small_options(), Cluster::db(&cluster));
         let (leadership, metrics) = (Self::leadership(&cluster), Metrics::new(&Config::builtin(), &[]).unwrap());
         Self { cluster, harness, leadership, metrics: Arc::new(metrics) }
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Cluster, ID, Rates};
+use crate::sizes::small_disk;
 use crate::store::StoreError;
 use crate::store::cluster::{self, Adoption, Follower, RestoreRequest, Writer};
 use crate::store::disk::Disk;
@@ -20,7 +21,7 @@ pub(super) struct Files {
 
 /// Returns `None` if a call has failed.
 pub(super) fn export(cluster: &mut Cluster) -> Option<Files> {
-    let (disk, process) = (MemDisk::default(), cluster.process());
+    let (disk, process) = (small_disk(), cluster.process());
     match cluster::export(&process.setup(), None, &disk, &|_| {}) {
         Ok(exported) => Some(Files { disk, paths: exported.paths.into_iter().filter(|path| path != META).collect() }),
         Err(StoreError::Busy(_)) => None,

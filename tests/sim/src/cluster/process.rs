@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use crate::engine::Now;
 use crate::run::mount;
+use crate::sizes::small_disk;
 use crate::store::cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
@@ -78,7 +79,7 @@ impl Process {
         limits: Limits,
     ) -> Self {
         let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
-        let (cache, life, groups_per_read) = (MemDisk::default(), Arc::default(), usize::MAX);
+        let (cache, life, groups_per_read) = (small_disk(), Arc::default(), usize::MAX);
         Self {
             cache,
             node: 1,
@@ -106,6 +107,7 @@ impl Process {
             writer: self.number,
             fresh_id: super::ID.to_owned(),
             limits: self.limits,
+            sizes: crate::sizes::CLUSTER,
             format: self.format,
             contact: Some(Contact { lease_ms: LEASE_MS, settings: self.settings.clone(), ..Contact::default() }),
             has_download_threads: false,

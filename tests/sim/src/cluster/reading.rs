@@ -9,10 +9,10 @@ use crate::engine::fetch::{FetchPosition, check_position};
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::cluster::{LogFollower, Membership, Opened, Opening};
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
 use crate::runtime::partition::published::{Availability, Published, SharedPartition};
 use crate::runtime::readable::bounds;
+use crate::sizes::small_options;
 use crate::store::StoreError;
 use crate::store::log::ReadMode;
 
@@ -177,7 +177,7 @@ impl Reading {
 /// fail-over loses that append. Random runs miss this, because they take over at once.
 pub fn through_a_lost_append(seed: u64) {
     let cluster = Cluster::new(seed, Rates::default()).shared();
-    let mut harness = Harness::on(HarnessOptions::default(), Cluster::db(&cluster));
+    let mut harness = Harness::on(small_options(), Cluster::db(&cluster));
     let part = harness.topic("t", 1)[0];
     let follower = cluster.borrow_mut().start_follower();
     cluster.borrow_mut().followers.extend(follower);

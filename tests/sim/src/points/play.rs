@@ -12,6 +12,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::invariants::ReaderHistory;
 use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::Reply;
+use crate::sizes::small_disk;
 use crate::store::faults::{Change, DiskFault, Operation, Rule};
 use crate::store::mem_disk::MemDisk;
 use crate::vfs;
@@ -238,7 +239,7 @@ impl Play {
     /// The disk as the next process finds it.
     fn found(&mut self, why: &str) -> MemDisk {
         if why.contains(KILLED) {
-            return MemDisk::default();
+            return small_disk();
         }
         let strike = self.strike.as_ref().unwrap_or_else(|| panic!("broken by nothing: {why}"));
         self.lossy |= strike.loses();

@@ -7,6 +7,7 @@ use crate::cluster::BucketCopy;
 use crate::dice::Dice;
 use crate::history::Promises;
 use crate::reader::Readers;
+use crate::sizes::small_disk;
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::restored;
 
@@ -107,7 +108,7 @@ impl Run {
                 // The bucket as it is now has all of the latest backup, and whatever its checkpoints have added.
                 let keeps_bucket = chosen == *latest && dice.once_in(2);
                 cluster.borrow_mut().lose_database((!keeps_bucket).then_some(copy));
-                MemDisk::default()
+                small_disk()
             }
             (Data::Bucket(_), None) => unreachable!("only a cluster has a bucket"),
         };

@@ -7,6 +7,7 @@ use crate::run::mount;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::Reply;
+use crate::sizes::small_options;
 use crate::store::faults::DiskFaults;
 use crate::store::mem_disk::MemDisk;
 
@@ -33,12 +34,8 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn on(disk: MemDisk, tracing: bool) -> Self {
-        let options = HarnessOptions {
-            journal_bytes: 48 << 10,
-            segment_bytes: 900,
-            checkpoint_bytes: 1_500,
-            ..HarnessOptions::default()
-        };
+        let options =
+            HarnessOptions { journal_bytes: 48 << 10, segment_bytes: 900, checkpoint_bytes: 1_500, ..small_options() };
         let faults = disk.faults().clone();
         let mut harness = Harness::on_disk(options, Db::Simulated { mount, wal: None }, disk);
         harness.tracing = tracing;

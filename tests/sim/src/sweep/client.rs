@@ -15,9 +15,9 @@ use crate::runtime::harness::Harness;
 use crate::runtime::harness::requests::{at, committed_of, split};
 use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
 use crate::runtime::partition::published::Availability;
+use crate::sizes::small_disk;
 use crate::store::StoreError;
 use crate::store::log::{LogRead, ReadMode, ReadOutcome};
-use crate::store::mem_disk::MemDisk;
 
 const ID: &str = "a";
 const GROUP: &str = "g";
@@ -55,7 +55,7 @@ pub(super) struct Client {
 /// Writing.
 impl Client {
     pub(super) fn new(tracing: bool) -> Self {
-        Self::of(Broker::on(MemDisk::default(), tracing), Vec::new(), Promises::default())
+        Self::of(Broker::on(small_disk(), tracing), Vec::new(), Promises::default())
     }
 
     pub(super) fn of(broker: Broker, parts: Vec<PartitionId>, promises: Promises) -> Self {

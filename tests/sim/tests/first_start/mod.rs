@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_sim::sizes::small_disk;
 use oncelog_sim::store::StoreError;
 use oncelog_sim::store::disk::Disk;
 use oncelog_sim::store::journal;
@@ -22,12 +23,12 @@ fn start(disk: &MemDisk, cluster_id: &str, journal_id: u64) -> Result<String, St
 
 #[test]
 fn a_crash_at_any_change_of_the_first_startup_leaves_a_directory_that_starts() {
-    let whole = MemDisk::default();
+    let whole = small_disk();
     start(&whole, "first", 1).unwrap();
     let changes = whole.power().spent();
     assert_eq!(start(&whole.crash(PowerCut::LoseAll), "second", 2).unwrap(), "first");
     for change in 0..changes {
-        let disk = MemDisk::default();
+        let disk = small_disk();
         disk.power().off_after(change);
         drop(start(&disk, "first", 1));
         let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..8).map(PowerCut::Seed));

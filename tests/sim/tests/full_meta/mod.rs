@@ -7,6 +7,7 @@ use oncelog_sim::engine::PartitionId;
 use oncelog_sim::engine::coordinator::offsets::StoredOffset;
 use oncelog_sim::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use oncelog_sim::engine::txn::ConsumerOffset;
+use oncelog_sim::sizes::small_disk;
 use oncelog_sim::store::disk::Disk;
 use oncelog_sim::store::journal;
 use oncelog_sim::store::mem_disk::MemDisk;
@@ -42,7 +43,7 @@ fn start(disk: &MemDisk, journal_id: u64) -> (Box<StoreWithReserve>, i64) {
 /// A fold writes the pages of several commits, for which the write-ahead log is too short here.
 #[test]
 fn commits_that_overwrite_rows_and_the_shutdown_need_no_space() {
-    let disk = MemDisk::default();
+    let disk = small_disk();
     let mut store = start(&disk, 1).0;
     // The slots get their pages, and the large commit folds them.
     (0..5).for_each(|part| assert!(store.commit(&offsets(part..=part, 0)).is_ok()));
@@ -66,7 +67,7 @@ fn commits_that_overwrite_rows_and_the_shutdown_need_no_space() {
 /// A new slot makes the database grow, after which no checkpoint fits and the write-ahead log cannot be reused.
 #[test]
 fn a_full_disk_gets_no_new_slots() {
-    let disk = MemDisk::default();
+    let disk = small_disk();
     let mut store = start(&disk, 1).0;
     store.commit(&offsets(0..20, 0)).unwrap();
     assert!(store.reuse_wal().unwrap());

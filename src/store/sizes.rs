@@ -1,0 +1,36 @@
+//! The sizes at which the store changes its course.
+
+/// A [`Disk`](crate::store::disk::Disk) says which sizes suit it. A real one always has [`Sizes::REAL`]. A simulated one
+/// can be given small sizes, so that a short run crosses every limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sizes {
+    /// The size of a new half of the journal. It is small to keep startup fast.
+    pub new_half_bytes: usize,
+    /// The size limit of an entry of the journal. For a larger append, flushing the segment is cheaper than a copy.
+    pub entry_bytes: usize,
+    /// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
+    pub settle_bytes: u64,
+    /// The slots of the table `recent`. They limit how long a fold takes, which is a few milliseconds if no row changes twice.
+    pub recent_slots: usize,
+    /// A real slot fills a page of 1 KiB. All have one size, because SQLite then overwrites one without touching another page.
+    pub slot_bytes: usize,
+    /// An idle `meta.db` is checkpointed after this many commits.
+    pub idle_commits: u64,
+    /// With at least this many files, one flush of the whole file system is cheaper than one for each.
+    pub sync_all_files: usize,
+    /// How many threads may wait for the disk side by side. With one, the order of operations is the same in every run.
+    pub threads: usize,
+}
+
+impl Sizes {
+    pub const REAL: Self = Self {
+        new_half_bytes: 128 << 10,
+        entry_bytes: 64 << 10,
+        settle_bytes: 4 << 20,
+        recent_slots: 128,
+        slot_bytes: 980,
+        idle_commits: 64,
+        sync_all_files: 32,
+        threads: 8,
+    };
+}

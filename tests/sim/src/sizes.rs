@@ -1,0 +1,46 @@
+//! The small sizes with which a short run crosses every limit of the broker.
+
+use crate::engine::coordinator::Portions;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::store::cluster;
+use crate::store::journal::BLOCK_BYTES;
+use crate::store::mem_disk::MemDisk;
+
+pub const STORE: crate::store::Sizes = crate::store::Sizes {
+    new_half_bytes: 6 * BLOCK_BYTES,
+    entry_bytes: 600,
+    settle_bytes: 48 << 10,
+    recent_slots: 5,
+    slot_bytes: 200,
+    idle_commits: 8,
+    sync_all_files: 2,
+    threads: 1,
+};
+
+pub const CLUSTER: cluster::Sizes = cluster::Sizes {
+    group_bytes: 2_000,
+    slowest_bytes_per_ms: 16,
+    part_bytes: 300,
+    max_waiting_bytes: 1 << 20,
+    fold_bytes: 2_000,
+    chunk_bytes: 700,
+    max_open_chunks: 8,
+    block_bytes: 128,
+    inline_bytes: 100,
+    object_bytes: 700,
+    meta_object_bytes: 14_000,
+    least_piece_bytes: 1,
+    tolerated_waste_bytes: 1,
+    uploads: 1,
+    followed_bytes: 3_000,
+};
+
+const PORTIONS: Portions = Portions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3 };
+
+pub fn small_disk() -> MemDisk {
+    MemDisk::with_sizes(STORE)
+}
+
+pub fn small_options() -> HarnessOptions {
+    HarnessOptions { portions: PORTIONS, sizes: STORE, ..HarnessOptions::default() }
+}
