@@ -1,6 +1,5 @@
 //! The oncelog binary: arguments, configuration, run, exit code.
 
-#[expect(unreachable_pub, reason = "the library compiles these files too, for their tests")]
 mod cli;
 
 use std::io::{self, Write};
@@ -9,17 +8,19 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
-use oncelog::http::admin_client::AdminPort;
-use oncelog::http::probe;
-use oncelog::server::Dependencies;
-use oncelog::{auth, client, clock, config, duration, engine, http, payload, postgres, server, store, telemetry};
+use oncelog_broker::telemetry;
+use oncelog_config::{BuildFacts, Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
+use oncelog_http::admin_client::AdminPort;
+use oncelog_http::probe;
+use oncelog_server::Dependencies;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const BUILD: BuildFacts = BuildFacts { revision: env!("BUILT_FROM_REVISION"), rustc: env!("BUILT_WITH_RUSTC") };
 
 /// Makes the allocator return free memory at once. By default it waits a second, and can hold several times the memory
 /// in use.
@@ -42,7 +43,7 @@ enum Failure {
     #[error("{0}")]
     Config(#[from] ConfigError),
     #[error("{0}")]
-    Start(#[from] server::StartError),
+    Start(#[from] oncelog_server::StartError),
     #[error("not healthy: {0}")]
     Health(String),
     #[error("{0}")]
@@ -72,7 +73,7 @@ impl Failure {
 }
 
 fn main() -> ExitCode {
-    oncelog::panics::end_process_on_panic();
+    oncelog_payload::panics::end_process_on_panic();
     match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) if failure.is_reader_gone() => ExitCode::SUCCESS,
@@ -89,13 +90,13 @@ fn run() -> Result<(), Failure> {
     let (command, flags) = cli::parse(std::env::args_os().skip(1))?;
     match command {
         Command::Serve => {
-            if let Err(error) = server::restore_name() {
+            if let Err(error) = oncelog_server::restore_name() {
                 drop(writeln!(io::stderr(), "oncelog: the process has another name since its restart: {error}"));
             }
             let loaded = load(&flags)?;
             // This may replace the process, which would lose a signal that a handler had already recorded.
             tune_allocator(loaded.config.memory.limit_bytes);
-            server::register_signals()
+            oncelog_server::register_signals()
                 .map_err(|error| Failure::System(format!("cannot register signal handlers: {error}")))?;
             serve(loaded)
         }
@@ -151,7 +152,7 @@ fn run() -> Result<(), Failure> {
 /// The settings are printed first, because they help to understand a refusal.
 fn check_config(loaded: &LoadedConfig) -> Result<(), Failure> {
     print_config(loaded)?;
-    Ok(server::check(&loaded.config).map_err(|error| ConfigError(error.to_string()))?)
+    Ok(oncelog_server::check(&loaded.config).map_err(|error| ConfigError(error.to_string()))?)
 }
 
 /// Returns the directory that the command names, or else the configured one.
@@ -210,7 +211,7 @@ fn tune_allocator(limit_bytes: i64) {
         return;
     }
     // `exec` returns only if it fails. The broker then runs with the allocator's defaults.
-    let error = server::same_program().envs(ALLOCATOR_ENV).exec();
+    let error = oncelog_server::same_program().envs(ALLOCATOR_ENV).exec();
     drop(writeln!(
         io::stderr(),
         "oncelog: uses more memory than necessary: cannot restart with allocator settings: {error}"
@@ -242,7 +243,9 @@ fn log_memory(loaded: &LoadedConfig) {
 }
 
 fn load(flags: &Flags) -> Result<LoadedConfig, ConfigError> {
-    Config::load(flags, &Environment::of_process())
+    let mut loaded = Config::load(flags, &Environment::of_process())?;
+    loaded.config.build = BUILD;
+    Ok(loaded)
 }
 
 fn print_config(loaded: &LoadedConfig) -> io::Result<()> {
@@ -268,7 +271,7 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
         .map_err(|error| Failure::System(format!("the threads that serve clients cannot start: {error}")))?;
     let dependencies = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
     runtime.spawn(return_free_memory());
-    let ended = runtime.block_on(server::serve(loaded.config, dependencies));
+    let ended = runtime.block_on(oncelog_server::serve(loaded.config, dependencies));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     telemetry.finish();
     Ok(ended?)

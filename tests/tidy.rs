@@ -8,237 +8,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
 
-/// A part of `src/`: the parts that it may name, and words it may not hold at all. A part inside another part has only
-/// its own rules, and may be named only where it is listed itself.
-struct Layer {
-    part: &'static str,
-    may_use: &'static [&'static str],
-    may_not_hold: &'static [&'static str],
-}
+const ASYNC: [&str; 2] = ["async ", ".await"];
+const FILES: [&str; 1] = ["std::fs"];
 
-const ASYNC: [&str; 3] = ["async ", ".await", "tokio"];
-
-/// Dependencies point one way: net, http → api → runtime → store → engine. Tests beside the code are free.
-const LAYERS: &[Layer] = &[
-    Layer {
-        part: "engine",
-        may_use: &["known_bugs", "engine"],
-        may_not_hold: &[
-            ASYNC[0],
-            ASYNC[1],
-            ASYNC[2],
-            "std::fs",
-            "std::net",
-            "std::thread",
-            "tracing",
-            "rand::",
-            "::now()",
-            "new_v4",
-            "kafka_protocol",
-            "rusqlite",
-        ],
-    },
-    Layer {
-        part: "store",
-        may_use: &["known_bugs", "store", "engine"],
-        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "::now()", "kafka_protocol"],
-    },
-    Layer {
-        part: "wire",
-        may_use: &["wire", "engine"],
-        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "std::fs", "::now()", "rusqlite"],
-    },
-    Layer { part: "postgres", may_use: &["store", "config", "auth"], may_not_hold: &["kafka_protocol", "rusqlite"] },
-    Layer { part: "bucket", may_use: &["store", "config", "auth"], may_not_hold: &["kafka_protocol", "rusqlite"] },
-    Layer {
-        part: "runtime",
-        may_use: &["known_bugs", "runtime", "store", "engine", "clock", "metrics", "config"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
-    },
-    Layer {
-        part: "api",
-        may_use: &["api", "auth", "runtime", "wire", "engine", "clock", "metrics", "config"],
-        may_not_hold: &["std::fs", "rusqlite"],
-    },
-    Layer {
-        part: "auth",
-        may_use: &["auth", "http_client", "engine", "config", "metrics", "clock"],
-        may_not_hold: &["kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "net",
-        may_use: &["net", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "http",
-        may_use: &["http", "http_client", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "http/admin",
-        may_use: &["http", "telemetry", "auth", "api", "runtime", "wire", "engine", "config", "metrics"],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    // It sends records as a client, over a connection within the process.
-    Layer {
-        part: "http/console",
-        may_use: &[
-            "http",
-            "http/admin",
-            "http/console/files",
-            "net",
-            "client",
-            "payload",
-            "auth",
-            "api",
-            "runtime",
-            "wire",
+/// What a crate or a folder may not take from the language and its standard library. Manifests limit everything else.
+const FORBIDDEN: &[(&[&str], &[&str])] = &[
+    (&["engine"], &["std::net", "std::thread"]),
+    (&["engine", "wire", "store", "cluster", "cli/cluster", "cli/verify", "cli/repair"], &ASYNC),
+    (
+        &[
             "engine",
-            "config",
+            "wire",
             "clock",
-            "duration",
-        ],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    // It stands before both ports, and forwards their requests through a tunnel.
-    Layer {
-        part: "http/member",
-        may_use: &["http", "http/admin", "http/console", "net", "auth", "runtime", "config"],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    // A debug build reads the pages from the source tree.
-    Layer {
-        part: "http/console/files",
-        may_use: &["http", "http/console"],
-        may_not_hold: &["kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "server",
-        may_use: &[
-            "http/admin",
-            "http/console",
-            "http/member",
-            "net",
-            "api",
-            "auth",
-            "auth/dev_certs",
-            "telemetry",
-            "runtime",
-            "bucket",
-            "postgres",
-            "store",
-            "wire",
-            "engine",
-            "config",
             "metrics",
-            "clock",
-        ],
-        may_not_hold: &["kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "payload",
-        may_use: &["payload", "panics", "auth", "engine", "config"],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    Layer { part: "panics", may_use: &["panics"], may_not_hold: &["kafka_protocol", "rusqlite"] },
-    Layer {
-        part: "client",
-        may_use: &["client", "auth", "wire", "engine", "config", "clock"],
-        may_not_hold: &["std::fs", "rusqlite"],
-    },
-    Layer {
-        part: "cli",
-        may_use: &[
-            "cli",
-            "auth",
-            "auth/dev_certs",
-            "engine",
+            "runtime",
             "client",
             "payload",
-            "http",
+            "broker",
             "http/admin",
-            "clock",
-            "config",
-            "duration",
+            "cli/import",
+            "cli/repair",
         ],
-        may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "cli/backup",
-        may_use: &["cli/backup", "cli", "http", "http/admin", "store", "engine", "clock", "config"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
-    },
-    // It opens the database and the bucket as a broker does, with no broker there.
-    Layer {
-        part: "cli/cluster",
-        may_use: &[
-            "cli/cluster",
-            "cli/backup",
-            "cli/doctor",
-            "cli/verify",
-            "cli",
-            "server",
-            "http",
-            "http/admin",
-            "postgres",
-            "store",
-            "clock",
-            "config",
-        ],
-        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "cli/doctor",
-        may_use: &["cli/doctor", "cli/cluster", "cli", "client", "engine", "config"],
-        may_not_hold: &["std::fs", "rusqlite"],
-    },
-    // It may use `std::fs` for its own state file.
-    Layer {
-        part: "cli/demo",
-        may_use: &["cli/demo", "cli", "client", "engine", "config"],
-        may_not_hold: &["rusqlite"],
-    },
-    // Reads what a broker stored by the store's own code, with no broker there.
-    Layer {
-        part: "cli/verify",
-        may_use: &["cli/verify", "cli/backup", "cli", "store", "engine", "clock"],
-        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
-    },
-    Layer {
-        part: "cli/import",
-        may_use: &["cli/import", "cli/verify", "cli", "client", "store", "engine", "clock", "config"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
-    },
-    Layer {
-        part: "cli/repair",
-        may_use: &["cli/repair", "cli/verify", "cli/backup", "cli", "store", "engine", "clock"],
-        may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite", "std::fs"],
-    },
-    Layer {
-        part: "auth/dev_certs",
-        may_use: &["auth", "clock", "config"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
-    },
-    Layer { part: "duration", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs", "tokio"] },
-    Layer { part: "http_client", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
-    Layer { part: "clock", may_use: &["engine"], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
-    Layer { part: "config", may_use: &["config", "engine"], may_not_hold: &["kafka_protocol", "rusqlite", "tokio"] },
-    Layer {
-        part: "metrics",
-        may_use: &["metrics", "config", "engine"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs", "tokio"],
-    },
-    Layer {
-        part: "known_bugs",
-        may_use: &["known_bugs"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs", "tokio"],
-    },
-    Layer {
-        part: "telemetry",
-        may_use: &["telemetry", "http_client", "api", "runtime", "wire", "engine", "config", "metrics"],
-        may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
-    },
+        &FILES,
+    ),
+    (&["store", "cluster", "runtime", "broker", "http", "server", "cli", "main"], &["put_in"]),
 ];
 
 /// A longer file usually has more than one job.
@@ -330,102 +123,22 @@ fn in_part(path: &Path, part: &str) -> bool {
     path.starts_with(Path::new("src").join(part)) || path == Path::new("src").join(format!("{part}.rs"))
 }
 
-/// Returns the innermost layer that covers a file or a module.
-fn layer_of(path: &Path) -> Option<&'static Layer> {
-    LAYERS.iter().filter(|layer| in_part(path, layer.part)).max_by_key(|layer| layer.part.len())
-}
-
-/// Returns what the `crate::` and `super::` paths in a line of `file` name, as paths below `src`.
-fn named(file: &Path, line: &str) -> Vec<PathBuf> {
-    let module = if file.ends_with("mod.rs") { file.parent().unwrap().to_owned() } else { file.with_extension("") };
-    let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
-    let mut found = Vec::new();
-    for (at, _) in line.match_indices("crate::").chain(line.match_indices("super::")) {
-        let rest = &line[at..];
-        let (path, rest) = rest.split_at(rest.find(|c| !is_in_path(c)).unwrap_or(rest.len()));
-        let mut target = module.clone();
-        for name in path.split("::") {
-            match name {
-                "crate" => target = PathBuf::from("src"),
-                "super" => target = target.parent().unwrap().to_owned(),
-                _ => target.push(name),
-            }
-        }
-        match rest.strip_prefix('{').filter(|_| path.ends_with("::")) {
-            Some(list) => found.extend(
-                list.split(',').map(|item| target.join(item.trim().replace("::", "/").trim_end_matches(['}', ';']))),
-            ),
-            None => found.push(target),
-        }
-    }
-    found
-}
-
-fn misuse(file: &Path, line: &str) -> Vec<String> {
-    let Some(layer) = layer_of(file) else { return Vec::new() };
-    let part = layer.part;
-    if line.contains("crate::{") {
-        return vec![format!("`{part}`: one `use crate::…` a module, so that what it uses can be seen")];
-    }
-    let mut wrong = Vec::new();
-    for target in named(file, line) {
-        let top = target.iter().nth(1).unwrap_or_default().to_string_lossy();
-        let used = layer_of(&target).map_or(&*top, |layer| layer.part);
-        if used != part && !layer.may_use.contains(&used) && used.starts_with(char::is_lowercase) {
-            wrong.push(format!("`{part}` may not use `{used}`"));
-        }
-    }
-    let held = layer.may_not_hold.iter().filter(|word| line.contains(**word));
-    wrong.extend(held.map(|word| format!("`{part}` may not hold `{}`", word.trim())));
-    wrong
-}
-
 #[test]
-fn layers_point_one_way() {
+fn each_crate_keeps_to_its_part_of_the_standard_library() {
+    let sources = rust("src");
     let mut wrong = Vec::new();
-    for (path, text) in rust("src").iter().filter(|(path, _)| !is_test(path)) {
-        for (n, line) in code(text) {
-            wrong.extend(misuse(path, line).iter().map(|what| format!("{}:{n}: {what}", path.display())));
+    for (parts, words) in FORBIDDEN {
+        for part in *parts {
+            let own: Vec<_> = sources.iter().filter(|(path, _)| in_part(path, part) && !is_test(path)).collect();
+            assert!(!own.is_empty(), "src/{part} does not exist");
+            for (path, text) in own {
+                let found = code(text).filter(|(_, line)| words.iter().any(|word| line.contains(word)));
+                wrong
+                    .extend(found.map(|(n, _)| format!("{}:{n}: `{part}` may hold none of {words:?}", path.display())));
+            }
         }
     }
     none(&wrong);
-}
-
-#[test]
-fn every_part_has_its_layer() {
-    let free = ["lib", "main"];
-    let parts = rust("src").into_iter().map(|(path, _)| path).filter(|path| {
-        let unknown = !LAYERS.iter().any(|layer| in_part(path, layer.part));
-        unknown && !free.iter().any(|part| in_part(path, part))
-    });
-    none(&parts.map(|path| format!("{}: no line of LAYERS covers it", path.display())).collect::<Vec<_>>());
-}
-
-#[test]
-fn the_layer_check_sees_what_it_should() {
-    let engine = Path::new("src/engine/mod.rs");
-    for (line, seen) in [
-        ("use crate::engine::batch;", 0),
-        ("use crate::clock::Clock;", 1),
-        ("pub(crate) async fn f() {}", 1),
-        ("let at = std::time::Instant::now();", 1),
-        ("use crate::{engine, store};", 1),
-        ("use crate::Config;", 0),
-        ("tokio::spawn(crate::net::accept()).await;", 3),
-    ] {
-        assert_eq!(misuse(engine, line).len(), seen, "{line}");
-    }
-    for (file, line, seen) in [
-        ("src/cli/topic.rs", "use crate::store::disk;", 1),
-        ("src/cli/topic.rs", "use super::{table, verify};", 1),
-        ("src/cli/backup/mod.rs", "use crate::store::disk;", 0),
-        ("src/cli/backup/mod.rs", "use super::verify::run;", 1),
-        ("src/cli/verify/report.rs", "use crate::cli::backup::differences;", 0),
-        ("src/cli/verify/report.rs", "use super::super::repair::run;", 1),
-        ("src/cli/doctor/mod.rs", "use crate::server::start;", 1),
-    ] {
-        assert_eq!(misuse(Path::new(file), line).len(), seen, "{file}: {line}");
-    }
 }
 
 #[test]
@@ -459,8 +172,9 @@ fn every_file_is_named_by_a_mod() {
     for root in ["src", "bench/src", "tests/it", "tests/sim/src", "tests/support/src"] {
         let sources = rust(root).into_iter().collect::<BTreeMap<_, _>>();
         let entry = |path: &Path| {
-            let name = path.file_name().unwrap();
-            path.parent() == Some(Path::new(root)) && (name == "lib.rs" || name == "main.rs")
+            let folder = path.parent().unwrap();
+            let is_root = folder == Path::new(root) || folder.join("Cargo.toml").exists();
+            is_root && ["lib.rs", "main.rs", "build.rs"].iter().any(|name| path.ends_with(name))
         };
         for path in sources.keys().filter(|path| !entry(path)) {
             let own = path.file_name().is_some_and(|name| name == "mod.rs");
@@ -551,10 +265,11 @@ fn every_api_has_its_file() {
     };
     let apis = table.lines().filter_map(row).collect::<Vec<_>>();
     assert!(apis.iter().any(|name| name == "EndTxn"), "the version table could not be read: {apis:?}");
-    let there = rust("src/api").into_iter().map(|(path, _)| path.file_stem().unwrap().to_string_lossy().into_owned());
+    let there =
+        rust("src/broker/api").into_iter().map(|(path, _)| path.file_stem().unwrap().to_string_lossy().into_owned());
     let there = there.collect::<Vec<_>>();
     let missing = apis.iter().filter(|name| !there.contains(&file_of(name)));
-    none(&missing.map(|name| format!("src/api/{}.rs is missing", file_of(name))).collect::<Vec<_>>());
+    none(&missing.map(|name| format!("src/broker/api/{}.rs is missing", file_of(name))).collect::<Vec<_>>());
 }
 
 fn file_of(api: &str) -> String {
@@ -599,7 +314,6 @@ fn the_chart_and_the_image_have_the_programs_version() {
     none(&wrong);
 }
 
-/// Tests of other people's suites that do not pass: a list that may only get shorter.
 /// `cargo run` passes these variables on to the broker, which refuses to start with an unknown `ONCELOG_` variable.
 #[test]
 fn the_build_sets_no_variable_that_looks_like_a_setting() {
@@ -608,6 +322,7 @@ fn the_build_sets_no_variable_that_looks_like_a_setting() {
     assert!(!read_to_string(".cargo/config.toml").unwrap().contains("ONCELOG_"));
 }
 
+/// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
 fn the_list_of_failing_client_tests_does_not_grow() {
     const LISTED: usize = 4;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use oncelog::postgres::Database;
-use oncelog::store::cluster::backend::{Identity, Unavailable};
+use oncelog_backends::postgres::Database;
+use oncelog_cluster::backend::{Identity, Unavailable};
 use oncelog_test_support::child::{free_port, now};
 use oncelog_test_support::servers::{Postgres, Standby};
 use tempfile::TempDir;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog::store::cluster::backend::{Identity, Member, Position, READ_BYTES, Row, SharedJournal};
+use oncelog_cluster::backend::{Identity, Member, Position, READ_BYTES, Row, SharedJournal};
 use oncelog_test_support::child::{eventually, now};
 
 use crate::{SECRET, check};

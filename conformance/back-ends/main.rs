@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use oncelog::store::cluster::memory::{MemJournal, MemObjects};
+use oncelog_cluster::memory::{MemJournal, MemObjects};
 use oncelog_test_support::child::now;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 use tempfile::TempDir;

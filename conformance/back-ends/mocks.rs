@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog::bucket::Credentials;
+use oncelog_backends::bucket::Credentials;
 use oncelog_test_support::child::now;
 use oncelog_test_support::servers::{Postgres, Seaweed};
 use rustls::pki_types::pem::PemObject;

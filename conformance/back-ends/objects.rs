@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog::bucket::{self, BucketSettings, Credentials};
-use oncelog::store::cluster::backend::{Listed, Objects};
+use oncelog_backends::bucket::{self, BucketSettings, Credentials};
+use oncelog_cluster::backend::{Listed, Objects};
 use tempfile::TempDir;
 
 use crate::{assert_says, check, write_file};

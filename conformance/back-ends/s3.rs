@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog::bucket::Credentials;
-use oncelog::store::cluster::backend::Objects;
+use oncelog_backends::bucket::Credentials;
+use oncelog_cluster::backend::Objects;
 use oncelog_test_support::child::{eventually, now};
 use oncelog_test_support::servers::{Keys, Seaweed};
 

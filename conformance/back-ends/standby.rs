@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use oncelog::postgres::Database;
-use oncelog::store::cluster::backend::{Position, Row, SharedJournal};
+use oncelog_backends::postgres::Database;
+use oncelog_cluster::backend::{Position, Row, SharedJournal};
 use oncelog_test_support::child::{eventually, now};
 use oncelog_test_support::servers::{Postgres, Standby};
 

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
 use lexopt::ValueExt;
-use oncelog::wire::Api;
 use oncelog_test_support::{child, raw};
+use oncelog_wire::Api;
 
 use host::{Figures, Host};
 use loads::Load;

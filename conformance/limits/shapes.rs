@@ -3,9 +3,9 @@
 //! Every kind of thing has the same names as in `loads.rs`, so a request refers to what exists.
 
 use bytes::BufMut;
-use oncelog::wire::Api;
-use oncelog::wire::guard::check;
-use oncelog::wire::guard::shapes::{self, Field, Kind, Shape};
+use oncelog_wire::Api;
+use oncelog_wire::guard::check;
+use oncelog_wire::guard::shapes::{self, Field, Kind, Shape};
 
 use crate::loads::name;
 use crate::raw::framed;

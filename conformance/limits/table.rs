@@ -1,6 +1,6 @@
 //! The state in which each API is at its worst.
 
-use oncelog::wire::Api;
+use oncelog_wire::Api;
 
 use crate::loads::Load::{self, *};
 

@@ -16,10 +16,11 @@ use rustix::fs::{FlockOperation, flock};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use crate::auth::certificate::{self, Certificate};
-use crate::auth::{random, sha256};
-use crate::clock::Clock;
-use crate::config::{CERTS_DIR, Config, certificate_host};
+use oncelog_clock::Clock;
+use oncelog_config::{CERTS_DIR, Config, certificate_host};
+
+use crate::certificate::{self, Certificate};
+use crate::{random, sha256};
 
 const DAY_S: i64 = 86_400;
 const CA_DAYS: i64 = 3_650;

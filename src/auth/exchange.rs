@@ -4,10 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_config::Mechanism;
+use oncelog_engine::access::{Access, Principal, ScramMechanism};
+
 use super::passwords::credential_or_decoy;
 use super::{AuthError, Passwords, Tokens, oauth, plain, scram};
-use crate::config::Mechanism;
-use crate::engine::access::{Access, Principal, ScramMechanism};
 
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 

@@ -11,10 +11,11 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use oncelog_clock::Clock;
+use oncelog_config::{Jwks, OAuth};
+
 use super::oauth::{Claims, ExpectedClaims, KeySet};
 use super::{AuthError, web, workers};
-use crate::clock::Clock;
-use crate::config::{Jwks, OAuth};
 
 /// The minimum time between two reads, however many unknown keys clients name. A file is read at this interval.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);

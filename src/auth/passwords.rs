@@ -2,9 +2,10 @@
 
 use std::net::IpAddr;
 
+use oncelog_engine::access::{Access, ScramCredential, ScramMechanism};
+
 use super::scram::{self, DEFAULT_ITERATIONS, SALT_BYTES};
 use super::{random, workers};
-use crate::engine::access::{Access, ScramCredential, ScramMechanism};
 
 /// Checks passwords against the stored SCRAM credentials. All values share the process's hashing threads.
 #[derive(Debug, Default, Clone)]

@@ -7,8 +7,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::{digest, hmac, pbkdf2};
 
+use oncelog_engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, ScramMechanism};
+
 use super::{AuthError, random, same_secret};
-use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, ScramMechanism};
 
 /// Kafka's default number of PBKDF2 iterations.
 pub const DEFAULT_ITERATIONS: u32 = 4096;

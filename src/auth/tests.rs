@@ -2,12 +2,13 @@ use std::sync::Arc;
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyPair};
 
+use oncelog_config::Mechanism;
+use oncelog_engine::access::Access;
+use oncelog_engine::access::ScramMechanism::Sha256;
+
 use super::oauth::{ExpectedClaims, KeySet};
 use super::rules::MappingRules;
 use super::{AuthError, Authenticator, Exchange, Step, certificate, origin, plain, scram};
-use crate::config::Mechanism;
-use crate::engine::access::Access;
-use crate::engine::access::ScramMechanism::Sha256;
 
 #[test]
 fn the_client_computes_the_example_of_rfc_7677() {

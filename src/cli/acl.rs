@@ -3,11 +3,12 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use oncelog_client::{ClientError, Cluster};
+use oncelog_config::DeclaredAcl;
+use oncelog_engine::{sort_by, sort_by_key};
+
 use super::broker::BrokerArgs;
 use super::table::{self, escape};
-use crate::client::{ClientError, Cluster};
-use crate::config::DeclaredAcl;
-use crate::engine::{sort_by, sort_by_key};
 
 const SECURITY_DISABLED: i16 = 54;
 
@@ -20,7 +21,7 @@ NAME* is a prefix, and * is every name:
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = RULES)]
-pub struct Acls {
+pub(crate) struct Acls {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -31,7 +32,7 @@ pub struct Acls {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum AclCommand {
+pub(crate) enum AclCommand {
     /// List ACLs, one rule per line (default)
     List {
         /// List only the ACLs of this principal
@@ -47,7 +48,7 @@ pub enum AclCommand {
 /// A rule as the shell passes it.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = RULES)]
-pub struct Rule {
+pub(crate) struct Rule {
     /// The words of a rule, or one argument with semicolons between several rules
     #[arg(value_name = "RULE", required = true)]
     pub words: Vec<String>,
@@ -62,7 +63,7 @@ impl Rule {
 
 impl Acls {
     /// Runs the command and returns its output.
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         let (action, acls) = match &self.subcommand {
             None => return self.list(None),
             Some(AclCommand::List { principal }) => return self.list(principal.as_deref()),

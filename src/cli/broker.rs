@@ -7,10 +7,11 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use tokio::time::timeout;
 
+use oncelog_client::{ClientError, Cluster, PartitionName, Topic};
+use oncelog_config::HostPort;
+use oncelog_engine::SortedMap;
+
 use super::{Credentials, values};
-use crate::client::{ClientError, Cluster, PartitionName, Topic};
-use crate::config::HostPort;
-use crate::engine::SortedMap;
 
 /// With the client id of `oncelog consume`, the audit log could take a reset of offsets for a consumer's commit.
 const ADMIN_CLIENT_ID: &str = "oncelog-admin";
@@ -20,7 +21,7 @@ pub(super) type Offsets = SortedMap<PartitionName, i64>;
 /// The flags that select a Kafka broker.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Broker")]
-pub struct BrokerArgs {
+pub(crate) struct BrokerArgs {
     /// The bootstrap servers
     #[arg(long, value_name = "HOST:PORT,…", global = true, default_value = "localhost:9092")]
     #[arg(action = ArgAction::Set, value_delimiter = ',', allow_hyphen_values = true, value_parser = values::bootstrap)]

@@ -3,15 +3,16 @@
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_config::HostPort;
+use oncelog_http::admin::client_metrics::{ClientReport, DataPoint, ReportingClient};
+use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_http::v1::Page;
+
 use super::table::{escape, with_header};
 use super::{Credentials, values};
-use crate::config::HostPort;
-use crate::http::admin::client_metrics::{ClientReport, DataPoint, ReportingClient};
-use crate::http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use crate::http::v1::Page;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct ClientMetrics {
+pub(crate) struct ClientMetrics {
     /// Show the metrics of this client (default: list the clients)
     #[arg(value_name = "INSTANCE_ID")]
     pub instance: Option<String>,
@@ -26,7 +27,7 @@ pub struct ClientMetrics {
 }
 
 /// Runs the command and returns its output.
-pub fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, String> {
+pub(crate) fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, String> {
     let instance = args.instance.as_ref().map(|id| format!("/{}", utf8_percent_encode(id, NON_ALPHANUMERIC)));
     let path = format!("/v1/client-metrics{}", instance.unwrap_or_default());
     let request = AdminRequest { method: "GET", path: &path, operator: None };

@@ -3,13 +3,14 @@
 use clap::Args;
 use serde::Serialize;
 
+use oncelog_client::{Cluster, Configured, SettingOrigin};
+
 use super::broker::explain;
 use super::table::{done, escape};
 use super::values;
-use crate::client::{Cluster, Configured, SettingOrigin};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Changes {
+pub(crate) struct Changes {
     /// The settings to change
     #[arg(value_name = "KEY=VALUE", value_parser = values::setting, required_unless_present = "remove")]
     pub settings: Vec<(String, String)>,

@@ -8,10 +8,11 @@ mod transactions;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
 
+use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
+use oncelog_config::{Config, ConfigError, Environment, Flags};
+
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::values;
-use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
-use crate::config::{self, Config, ConfigError, Environment, Flags};
 use output::{Form, Output, Registered};
 use printer::Printer;
 
@@ -19,7 +20,7 @@ const OFFSET_OUT_OF_RANGE: i16 = 1;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
-pub struct Consume {
+pub(crate) struct Consume {
     /// The topic
     #[arg(value_name = "TOPIC")]
     pub topic: String,
@@ -55,7 +56,7 @@ pub struct Consume {
     #[arg(long, conflicts_with = "group")]
     by_transaction: bool,
     /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
-    #[arg(long, value_name = "URL", value_parser = config::registry_url)]
+    #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
     schema_registry: Option<String>,
     /// Print keys and values as they are stored, without decoding or labeling them
     #[arg(long, conflicts_with = "schema_registry")]
@@ -98,7 +99,7 @@ struct Bounds {
 impl Consume {
     /// Finds the schema registry in the settings. Unless the command line asks for settings, a mistake in them is reported
     /// only if a value needs the registry.
-    pub fn registry(&self, mut flags: Flags) -> Result<Registered, ConfigError> {
+    pub(crate) fn registry(&self, mut flags: Flags) -> Result<Registered, ConfigError> {
         let named = self.schema_registry.iter().cloned();
         flags.set.extend(named.map(|url| ("console.schema_registry".to_owned(), url, "--schema-registry".to_owned())));
         match Config::schema_registry(&flags, &Environment::of_process()) {
@@ -114,7 +115,7 @@ impl Consume {
     }
 
     /// Runs the command, which prints as it goes. A closed standard output is not an error.
-    pub fn run(&self, registry: Registered) -> Result<(), String> {
+    pub(crate) fn run(&self, registry: Registered) -> Result<(), String> {
         block_on(async {
             let form = if self.json { Form::Json } else { Form::Text { key_separator: self.key_separator.clone() } };
             let output = Output::new(form, registry, self.search.as_deref().unwrap_or_default())?;

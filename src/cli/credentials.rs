@@ -7,17 +7,17 @@ use std::sync::Arc;
 use clap::Args;
 use rustls::ClientConfig;
 
-use crate::auth::tls::{Trust, client_config};
-use crate::client::{Bootstrap, Login, Security};
-use crate::config::{
+use oncelog_auth::tls::{Trust, client_config};
+use oncelog_client::{Bootstrap, Login, Security};
+use oncelog_config::{
     CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, Mechanism, Secret, Source, Store,
 };
-use crate::http::admin_client::{AdminPort, Authorization};
+use oncelog_http::admin_client::{AdminPort, Authorization};
 
 /// How a command secures its connections.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Security (each flag is also a variable, such as ONCELOG_CLIENT_CA_FILE)")]
-pub struct Credentials {
+pub(crate) struct Credentials {
     /// Use TLS and trust the system's CAs
     #[arg(long, global = true)]
     pub tls: bool,
@@ -46,7 +46,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// Returns the options for connecting to the Kafka brokers at these addresses.
-    pub fn bootstrap(&self, addresses: &[HostPort]) -> Result<Bootstrap, String> {
+    pub(crate) fn bootstrap(&self, addresses: &[HostPort]) -> Result<Bootstrap, String> {
         let named = || {
             variable("MECHANISM").map(|name| mechanism(&name).map_err(|why| format!("ONCELOG_CLIENT_MECHANISM: {why}")))
         };
@@ -65,13 +65,13 @@ impl Credentials {
     }
 
     /// Returns the options for an admin port given with `--admin`. The token in the local settings is never sent there.
-    pub fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
+    pub(crate) fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
         Ok(AdminPort { address: address.local(), tls: self.tls_config()?, authorization: self.authorization()? })
     }
 
     /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
     /// may be meant for the Kafka listener.
-    pub fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
+    pub(crate) fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
                 Some(Authorization::Bearer(token.clone()))
@@ -82,7 +82,7 @@ impl Credentials {
     }
 
     /// Like [`Self::local_admin`], but without a token or password, which a health check does not need.
-    pub fn local_port(&self, config: &Config) -> Result<AdminPort, String> {
+    pub(crate) fn local_port(&self, config: &Config) -> Result<AdminPort, String> {
         let port = AdminPort::open(&config.admin.bind);
         let Some(tls) = &config.admin.tls else {
             let use_tls = self.tls || self.ca_file.is_some() || self.cert_file.is_some();

@@ -2,18 +2,18 @@
 
 use clap::Args;
 
-use crate::auth::dev_certs::{ensure, hosts};
-use crate::config::{CERTS_DIR, Config, certificate_host};
+use oncelog_auth::dev_certs::{ensure, hosts};
+use oncelog_config::{CERTS_DIR, Config, certificate_host};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct DevCerts {
+pub(crate) struct DevCerts {
     /// A host name or IP address to include besides localhost and the advertised hosts; may be repeated
     #[arg(long = "host", value_name = "NAME", value_delimiter = ',', value_parser = certificate_host)]
     pub hosts: Vec<String>,
 }
 
 /// Returns the text to print.
-pub fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
+pub(crate) fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
     let written = ensure(&config.data_dir, &[more_hosts, &hosts(config)].concat())?;
     let done =
         if written.is_empty() { "everything is kept".to_owned() } else { format!("wrote {}", written.join(", ")) };

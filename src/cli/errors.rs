@@ -1,6 +1,6 @@
 //! Formats command-line errors.
 
-use crate::config::ConfigError;
+use oncelog_config::ConfigError;
 
 /// Condenses clap's paragraphs (the error, a tip and the usage) into one line.
 pub(super) fn sentence(error: &clap::Error) -> ConfigError {

@@ -5,15 +5,16 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_config::HostPort;
+use oncelog_http::admin::faults::{FaultResponse, FaultView};
+use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_http::v1::Page;
+
 use super::table::{escape, table, time};
 use super::{Credentials, values};
-use crate::config::HostPort;
-use crate::http::admin::faults::{FaultResponse, FaultView};
-use crate::http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use crate::http::v1::Page;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Fault {
+pub(crate) struct Fault {
     #[command(subcommand)]
     pub subcommand: Option<FaultCommand>,
     /// The broker's admin port (default: admin.bind)
@@ -27,7 +28,7 @@ pub struct Fault {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum FaultCommand {
+pub(crate) enum FaultCommand {
     /// List pending and active faults (default)
     List,
     /// Abort an open transaction as if it had timed out
@@ -85,7 +86,7 @@ pub enum FaultCommand {
 
 /// Selects the requests that a fault applies to.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct RequestFilter {
+pub(crate) struct RequestFilter {
     /// Match only requests with this transactional id
     #[arg(long, value_name = "ID")]
     pub transactional_id: Option<String>,
@@ -101,7 +102,7 @@ pub struct RequestFilter {
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. The broker logs `operator` as the requester.
-pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
     let path = fault.subcommand.as_ref().and_then(FaultCommand::path);
     let (request, timeout) = match &path {
         Some(path) => (AdminRequest { method: "POST", path, operator: Some(operator) }, ACTION_TIMEOUT),

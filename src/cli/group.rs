@@ -3,20 +3,19 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use oncelog_client::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
+use oncelog_engine::group::GroupType;
+use oncelog_engine::group::share::letters::{ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
 use super::table::{done, escape, json, or_dash, table, warn, with_header};
-use crate::client::{
-    self, ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
-};
-use crate::engine::group::GroupType;
-use crate::engine::group::share::letters::{ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
-use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Group {
+pub(crate) struct Group {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -27,7 +26,7 @@ pub struct Group {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum GroupCommand {
+pub(crate) enum GroupCommand {
     /// List all groups (default)
     List,
     /// Show a group's type, its own settings, its members, committed offsets and lag
@@ -64,7 +63,7 @@ pub enum GroupCommand {
 
 impl Group {
     /// Runs the command and returns its output.
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         let (broker, as_json) = (&self.broker, self.json);
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
@@ -94,7 +93,7 @@ impl Group {
 
     async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
         let groups = cluster.groups().await.map_err(|failure| failure.to_string())?;
-        let row = |group: client::GroupOverview| Row {
+        let row = |group: oncelog_client::GroupOverview| Row {
             group: group.name,
             state: group.state,
             protocol_type: group.protocol_type,
@@ -181,7 +180,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         GroupType::Classic | GroupType::Consumer => committed_offsets(cluster, name, &group.members).await?,
     };
     let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
-    let member = |item: client::MemberDetails| MemberRow {
+    let member = |item: oncelog_client::MemberDetails| MemberRow {
         member: item.id,
         client: item.client,
         host: item.host,
@@ -201,7 +200,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
 async fn committed_offsets(
     cluster: &mut Cluster,
     name: &str,
-    members: &[client::MemberDetails],
+    members: &[oncelog_client::MemberDetails],
 ) -> Result<Vec<OffsetRow>, ClientError> {
     let committed = cluster.all_committed(name).await?;
     let assigned = members.iter().flat_map(|member| member.assigned.iter().cloned());
@@ -232,7 +231,7 @@ async fn share_offsets(
     let found = existing(cluster, &starts.keys().cloned().collect()).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
-    let offset = |(part, start): (PartitionName, client::ShareStart)| {
+    let offset = |(part, start): (PartitionName, oncelog_client::ShareStart)| {
         let undecided = ends.get(&part).zip(stable.get(&part)).map(|(end, stable)| end.saturating_sub(*stable).max(0));
         let held = match level {
             Some("read_committed") => undecided,
@@ -254,7 +253,7 @@ async fn share_offsets(
 /// Returns the partitions that still exist. A group can have offsets for deleted topics.
 async fn existing(cluster: &mut Cluster, parts: &SortedSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
     let topics = cluster.topics().await?;
-    let found: SortedSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect();
+    let found: SortedSet<PartitionName> = topics.iter().flat_map(oncelog_client::Topic::parts).collect();
     Ok(parts.intersection(&found).cloned().collect())
 }
 

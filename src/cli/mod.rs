@@ -4,45 +4,45 @@
 //! texts. [`settings`] has the flags that override the broker's settings.
 
 mod acl;
-pub mod backup;
+pub(crate) mod backup;
 mod broker;
-pub mod client_metrics;
-pub mod cluster;
+pub(crate) mod client_metrics;
+pub(crate) mod cluster;
 mod completions;
 mod configure;
 mod consume;
 mod credentials;
-pub mod demo;
-pub mod dev_certs;
-pub mod doctor;
+pub(crate) mod demo;
+pub(crate) mod dev_certs;
+pub(crate) mod doctor;
 mod errors;
-pub mod fault;
+pub(crate) mod fault;
 mod group;
-pub mod import;
+pub(crate) mod import;
 mod produce;
 mod progress;
 mod quota;
 mod redrive;
-pub mod repair;
+pub(crate) mod repair;
 mod reset;
 mod settings;
 mod size;
 mod streaming;
 mod table;
 mod topic;
-pub mod txn;
+pub(crate) mod txn;
 mod user;
 mod values;
-pub mod verify;
+pub(crate) mod verify;
 
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use crate::config::{ConfigError, Flags};
+use oncelog_config::{ConfigError, Flags};
 
-pub use credentials::Credentials;
+pub(crate) use credentials::Credentials;
 
 const AFTER_HELP: &str = "\
 Settings come from oncelog.toml, then the environment (ONCELOG_TOPICS__AUTO_CREATE is topics.auto_create), then flags.
@@ -57,7 +57,7 @@ struct CommandLine {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Run the broker (default)
     Serve,
     /// Print every setting, its value and where it came from
@@ -118,7 +118,7 @@ pub enum Command {
 const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "topic", "group", "user", "acl", "quota"];
 
 /// Parses the arguments that follow the program name.
-pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {
+pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {
     let words = std::iter::once(OsString::from("oncelog")).chain(words);
     let matches = match grammar().try_get_matches_from(words) {
         Ok(matches) => matches,

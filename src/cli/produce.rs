@@ -8,15 +8,16 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
+use oncelog_client::{ClientError, PartitionName, Producer, Record, partition_for};
+use oncelog_clock::Clock;
+
 use super::broker::{BrokerArgs, block_on, explain, select_partitions};
 use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
-use crate::client::{ClientError, PartitionName, Producer, Record, partition_for};
-use crate::clock::Clock;
 use input::{Input, LineFormat};
 
-use crate::engine::SortedMap;
+use oncelog_engine::SortedMap;
 
 /// How often a wait for input looks for a signal.
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
@@ -29,7 +30,7 @@ const INVALID_PRODUCER_EPOCH: i16 = 47;
 const PRODUCER_FENCED: i16 = 90;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Produce {
+pub(crate) struct Produce {
     /// The topic, which is created if it is missing and the broker creates topics on demand
     #[arg(value_name = "TOPIC")]
     pub topic: String,
@@ -54,7 +55,7 @@ pub struct Produce {
 
 impl Produce {
     /// Runs the command and returns its output.
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         block_on(async {
             let mut writer = self.connect().await?;
             let copied = writer.copy_input().await;

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::io::{self, IsTerminal, Write};
 
-use crate::clock::Clock;
+use oncelog_clock::Clock;
 
 const LINE_MS: i64 = 1_000;
 const BAR_MS: i64 = 100;

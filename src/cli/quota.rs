@@ -4,12 +4,13 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use oncelog_client::Cluster;
+use oncelog_engine::SortedMap;
+use oncelog_engine::quota::{Direction, QuotaChange};
+
 use super::broker::BrokerArgs;
 use super::table::{done, escape, json, with_header};
 use super::values;
-use crate::client::Cluster;
-use crate::engine::SortedMap;
-use crate::engine::quota::{Direction, QuotaChange};
 
 const EXAMPLES: &str = "\
   oncelog quota set --of-user alice producer_byte_rate=1048576
@@ -18,7 +19,7 @@ const EXAMPLES: &str = "\
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = EXAMPLES)]
-pub struct Quota {
+pub(crate) struct Quota {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -29,7 +30,7 @@ pub struct Quota {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum QuotaCommand {
+pub(crate) enum QuotaCommand {
     /// List all quotas (default)
     List,
     /// Set quotas for a user, a client id, or both together
@@ -54,7 +55,7 @@ pub enum QuotaCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(required = true, multiple = true)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
-pub struct Entity {
+pub(crate) struct Entity {
     /// For this user
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     of_user: Option<String>,
@@ -114,7 +115,7 @@ struct Changed<'a> {
 impl Quota {
     /// Runs the command and returns its output.
     #[expect(clippy::cast_precision_loss, reason = "Kafka's protocol has rates as doubles")]
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         self.broker.with_cluster(async |cluster| match self.subcommand.as_ref().unwrap_or(&QuotaCommand::List) {
             QuotaCommand::List => self.list(&rows(cluster).await?),
             QuotaCommand::Set { entity, rates } => {

@@ -5,9 +5,10 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::Instant;
 
+use oncelog_client::redrive::{self, Mode, RedriveError, Redriven};
+
 use super::broker::{BrokerArgs, block_on};
 use super::table::{done, escape};
-use crate::client::redrive::{self, Mode, RedriveError, Redriven};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 /// What is sent by then is committed, well before the transaction's timeout.
@@ -15,7 +16,7 @@ const SEND_TIME: Duration = Duration::from_secs(40);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
-pub struct Redrive {
+pub(crate) struct Redrive {
     /// The group id
     #[arg(value_name = "GROUP")]
     name: String,

@@ -3,17 +3,18 @@
 use clap::Args;
 use serde::Serialize;
 
+use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
+use oncelog_clock::Clock;
+use oncelog_config::duration::duration_ms;
+use oncelog_engine::group::GroupType;
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain, offset_in_each, select_partitions};
 use super::table::{escape, json, or_dash, with_header};
 use super::values;
-use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
-use crate::clock::Clock;
-use crate::duration::duration_ms;
-use crate::engine::group::GroupType;
-use crate::engine::{SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Reset {
+pub(crate) struct Reset {
     /// The group id
     #[arg(value_name = "GROUP")]
     pub name: String,
@@ -29,7 +30,7 @@ pub struct Reset {
 
 /// One `--topic` value. An empty `partitions` selects all partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicArg {
+pub(crate) struct TopicArg {
     pub topic: String,
     pub partitions: Vec<i32>,
 }
@@ -38,7 +39,7 @@ pub struct TopicArg {
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(required = true, multiple = false)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag, and clap allows only one of them")]
-pub struct ResetPosition {
+pub(crate) struct ResetPosition {
     /// Reset to the log start offset
     #[arg(long)]
     pub to_earliest: bool,

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use clap::builder::ValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
+use oncelog_config::Flags;
+use oncelog_engine::sort_by_key;
+
 use super::{CLIENT_COMMANDS, values};
-use crate::config::Flags;
-use crate::engine::sort_by_key;
 
 const CONFIG: &str = "config-file";
 const DATA_DIR: &str = "data-dir";

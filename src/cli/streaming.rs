@@ -8,7 +8,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 use tokio::time::{Instant, sleep};
 
-use crate::client::ClientError;
+use oncelog_client::ClientError;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 

@@ -5,13 +5,14 @@ use std::fmt::Write;
 
 use clap_complete::Shell;
 
+use oncelog_config::HostPort;
+
 use super::completions::Completions;
 use super::group::{Group, GroupCommand};
 use super::repair::Repair;
 use super::reset::{ResetPosition, TopicArg};
 use super::txn::{Txn, TxnCommand};
 use super::*;
-use crate::config::HostPort;
 
 fn list(addresses: &[HostPort]) -> String {
     addresses.iter().map(|address| format!(" {address}")).collect()

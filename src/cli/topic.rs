@@ -3,18 +3,19 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use oncelog_client::{
+    ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
+};
+
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::table::{done, escape, json, or_dash, with_header};
 use super::{size, values};
-use crate::client::{
-    self, ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
-};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Topic {
+pub(crate) struct Topic {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -25,7 +26,7 @@ pub struct Topic {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum TopicCommand {
+pub(crate) enum TopicCommand {
     /// List all topics (default)
     List,
     /// Create a topic
@@ -64,7 +65,7 @@ pub enum TopicCommand {
 
 impl Topic {
     /// Runs the command and returns its output.
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         let subcommand = self.subcommand.as_ref().unwrap_or(&TopicCommand::List);
         self.broker.with_cluster(async |cluster| match subcommand {
             TopicCommand::List => self.list(cluster).await,
@@ -174,7 +175,7 @@ struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn of(topic: &'a client::Topic, bytes: Option<i64>) -> Self {
+    fn of(topic: &'a oncelog_client::Topic, bytes: Option<i64>) -> Self {
         let replicas = topic.partitions.iter().map(|info| info.replicas).max().unwrap_or(0);
         Self { topic: &topic.name, partitions: topic.partitions.len(), replicas, bytes, internal: topic.internal }
     }

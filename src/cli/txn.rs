@@ -8,14 +8,15 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_config::{Flags, HostPort};
+use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_http::v1::{Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
+
 use super::table::{escape, table, time};
 use super::{Credentials, settings, values};
-use crate::config::{Flags, HostPort};
-use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Txn {
+pub(crate) struct Txn {
     #[command(subcommand)]
     pub subcommand: Option<TxnCommand>,
     /// The broker's admin port (default: admin.bind)
@@ -39,7 +40,7 @@ pub struct Txn {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum TxnCommand {
+pub(crate) enum TxnCommand {
     /// List all transactional ids and their states (default)
     List,
     /// List the partitions and groups whose consumers are blocked by an open transaction
@@ -53,14 +54,14 @@ pub enum TxnCommand {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Id {
+pub(crate) struct Id {
     /// The transactional id
     #[arg(value_name = "TRANSACTIONAL_ID", value_parser = NonEmptyStringValueParser::new())]
     pub id: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Show {
+pub(crate) struct Show {
     /// The transactional id
     #[arg(value_name = "TRANSACTIONAL_ID", value_parser = NonEmptyStringValueParser::new())]
     #[arg(required_unless_present = "record", conflicts_with = "record")]
@@ -99,7 +100,7 @@ const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=1000
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. An abort or fence names `operator` as the requester.
-pub fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -> Result<String, String> {
+pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -> Result<String, String> {
     let id = |id: &str| utf8_percent_encode(id, NON_ALPHANUMERIC).to_string();
     let subcommand = txn.subcommand.as_ref().unwrap_or(&TxnCommand::List);
     let (path, action) = match subcommand {

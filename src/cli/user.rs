@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
 
+use oncelog_client::{ClientError, Cluster};
+use oncelog_config::Secret;
+use oncelog_engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
+
 use super::broker::BrokerArgs;
 use super::table::{self, done, escape, with_header};
-use crate::client::{ClientError, Cluster};
-use crate::config::Secret;
-use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct User {
+pub(crate) struct User {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -24,7 +25,7 @@ pub struct User {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum UserCommand {
+pub(crate) enum UserCommand {
     /// List the users that have a password (default)
     List,
     /// Add a user, or change its password
@@ -38,7 +39,7 @@ pub enum UserCommand {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct NewPassword {
+pub(crate) struct NewPassword {
     /// The user's name
     #[arg(value_parser = name)]
     pub name: String,
@@ -56,7 +57,7 @@ pub struct NewPassword {
 
 impl User {
     /// Runs the command and returns its output.
-    pub fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self) -> Result<String, String> {
         match self.subcommand.as_ref().unwrap_or(&UserCommand::List) {
             UserCommand::List => self.broker.with_cluster(async |cluster| self.list(cluster).await),
             UserCommand::Set(new) => {

@@ -6,8 +6,9 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
+use oncelog_config::HostPort;
+
 use super::reset::TopicArg;
-use crate::config::HostPort;
 
 const MAX_SECONDS: u64 = 365 * 24 * 3600;
 

@@ -11,12 +11,13 @@ use kafka_protocol::messages::{
     DescribeUserScramCredentialsRequest,
 };
 
+use oncelog_auth::scram;
+use oncelog_config::Secret;
+use oncelog_engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
+use oncelog_engine::sort_by;
+
 use super::cluster::text;
 use super::{ClientError, Cluster, Recipient};
-use crate::auth::scram;
-use crate::config::Secret;
-use crate::engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
-use crate::engine::sort_by;
 
 const RESOURCE_NOT_FOUND: i16 = 91;
 

@@ -8,9 +8,10 @@ use kafka_protocol::messages::{
     IncrementalAlterConfigsRequest,
 };
 
+use oncelog_engine::quota::QuotaChange;
+
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Configured};
-use crate::engine::quota::QuotaChange;
 
 const TOPIC_ALREADY_EXISTS: i16 = 36;
 const NOT_CONTROLLER: i16 = 41;

@@ -9,10 +9,11 @@ use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, Metadata
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::{Instant, sleep};
 
+use oncelog_config::HostPort;
+use oncelog_engine::SortedMap;
+
 use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
-use crate::config::HostPort;
-use crate::engine::SortedMap;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 

@@ -12,10 +12,11 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use oncelog_auth::advice;
+use oncelog_engine::SortedMap;
+use oncelog_wire::Api;
+
 use super::{ClientError, Login};
-use crate::auth::advice;
-use crate::engine::SortedMap;
-use crate::wire::Api;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 

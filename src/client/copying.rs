@@ -9,11 +9,12 @@ use kafka_protocol::messages::{
     ListTransactionsRequest, OffsetFetchRequest,
 };
 
+use oncelog_engine::quota::QuotaChange;
+use oncelog_engine::txn::ConsumerOffset;
+use oncelog_engine::{Producer, SortedMap, TopicId, sort_by};
+
 use super::cluster::{Recipient, UNKNOWN_TOPIC_OR_PARTITION, is_retriable, text};
 use super::{ClientError, Cluster, Configured, PartitionName, Topic, topics};
-use crate::engine::quota::QuotaChange;
-use crate::engine::txn::ConsumerOffset;
-use crate::engine::{Producer, SortedMap, TopicId, sort_by};
 
 /// The limit for one response. A larger first batch comes whole.
 const FETCH_BYTES: i32 = 8 << 20;

@@ -7,8 +7,9 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use oncelog_config::HostPort;
+
 use super::ClientError;
-use crate::config::HostPort;
 
 /// Returns the distinct addresses of a name, in the order in which to try them.
 pub async fn resolve(at: &HostPort, within: Duration) -> io::Result<Vec<SocketAddr>> {

@@ -5,11 +5,12 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeGroupsResponse, ListGroupsRequest, OffsetFetchRequest,
 };
 
+use oncelog_engine::group::GroupType;
+use oncelog_engine::{SortedMap, sort_by};
+
 use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
-use crate::engine::group::GroupType;
-use crate::engine::{SortedMap, sort_by};
 
 pub(super) const UNSUPPORTED_VERSION: i16 = 35;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;

@@ -15,9 +15,10 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
+use oncelog_engine::SortedMap;
+
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName};
-use crate::engine::SortedMap;
 
 const ILLEGAL_GENERATION: i16 = 22;
 const UNKNOWN_MEMBER_ID: i16 = 25;

@@ -11,11 +11,12 @@ use kafka_protocol::messages::{
     TxnOffsetCommitResponse,
 };
 
+use oncelog_clock::Clock;
+use oncelog_engine::batch::build::{Batch, Record};
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Membership, PartitionName};
-use crate::clock::Clock;
-use crate::engine::batch::build::{Batch, Record};
-use crate::engine::{SortedMap, SortedSet};
 
 /// The code used when a response omits the requested partition.
 const UNKNOWN_SERVER_ERROR: i16 = -1;

@@ -7,12 +7,13 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 
+use oncelog_engine::batch::contents::{Contents, StoredRecord};
+use oncelog_engine::batch::{RecordsError, marker};
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::{Outcome, SortedMap, SortedSet, sort_by};
+
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
-use crate::engine::batch::contents::{Contents, StoredRecord};
-use crate::engine::batch::{RecordsError, marker};
-use crate::engine::log::outline::BatchHead;
-use crate::engine::{Outcome, SortedMap, SortedSet, sort_by};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {

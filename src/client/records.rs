@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::engine::batch::{Header, checksum};
+use oncelog_engine::batch::{Header, checksum};
 
 /// Splits the first batch off `bytes` and verifies its CRC. Returns `None` if the batch is incomplete.
 pub(super) fn next(bytes: &mut Bytes) -> Result<Option<(Header, Bytes)>, &'static str> {

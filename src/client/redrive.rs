@@ -10,13 +10,14 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
-use crate::engine::batch::contents::StoredRecord;
-use crate::engine::group::share::letters::{
+use oncelog_engine::batch::contents::StoredRecord;
+use oncelog_engine::group::share::letters::{
     GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, REDRIVE_SUFFIX, TOPIC_CONFIG, TOPIC_HEADER, TOPIC_ID_HEADER,
     stand_in_key,
 };
-use crate::engine::{SortedMap, sort_by_key};
+use oncelog_engine::{SortedMap, sort_by_key};
+
+use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
 
 /// Records are sent in batches of about this size.
 const BATCH_BYTES: usize = 64 << 10;

@@ -10,12 +10,13 @@ use rustls::ClientConfig;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use oncelog_auth::{advice, oauth, plain, scram, tls};
+use oncelog_config::{Mechanism, Secret};
+use oncelog_engine::access::ScramMechanism;
+
 use super::ClientError;
 use super::cluster::text;
 use super::connection::{Connection, Stream};
-use crate::auth::{advice, oauth, plain, scram, tls};
-use crate::config::{Mechanism, Secret};
-use crate::engine::access::ScramMechanism;
 
 const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
 const ILLEGAL_SASL_STATE: i16 = 34;

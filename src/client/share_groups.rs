@@ -9,13 +9,14 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
 
+use oncelog_engine::SortedMap;
+use oncelog_engine::group::GroupType;
+use oncelog_wire::share::read_start_offsets;
+
 use super::cluster::{Recipient, text};
 use super::connection::unreadable;
 use super::groups::{GROUP_ID_NOT_FOUND, GroupDetails, MemberDetails, UNSUPPORTED_VERSION};
 use super::{ClientError, Cluster, PartitionName};
-use crate::engine::SortedMap;
-use crate::engine::group::GroupType;
-use crate::wire::share::read_start_offsets;
 
 /// A share group's position in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

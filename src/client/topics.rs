@@ -12,11 +12,12 @@ use kafka_protocol::messages::{
 };
 use tokio::time::{Instant, sleep};
 
+use oncelog_engine::TopicId;
+use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_engine::{SortedMap, sort_by, sort_by_key};
+
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
-use crate::engine::TopicId;
-use crate::engine::log::epochs::topic_id_text;
-use crate::engine::{SortedMap, sort_by, sort_by_key};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::mem::take;
 use std::net::IpAddr;
 
-use crate::engine::access::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use oncelog_engine::access::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 /// One ACL. It displays as a rule that reads back as the same ACL.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,12 +3,13 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use oncelog_engine::SortedMap;
+
 use super::sources::Environment;
 use super::values::Values;
 use super::{
     Advertised, Config, ConfigError, ConsoleBind, Durability, HostPort, ListenerName, Secret, address, syntax,
 };
-use crate::engine::SortedMap;
 
 /// The `AWS_…` variables of the process, which may hold keys.
 #[derive(Clone, Default, PartialEq, Eq)]

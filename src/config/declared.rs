@@ -2,8 +2,9 @@
 
 use figment::value::{Dict, Value};
 
+use oncelog_engine::SortedMap;
+
 use super::accepts::plain;
-use crate::engine::SortedMap;
 
 const POLICY: &str = "cleanup.policy";
 

@@ -3,9 +3,10 @@
 
 use std::path::PathBuf;
 
+use oncelog_engine::SortedSet;
+
 use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
-use crate::engine::SortedSet;
 
 pub(super) const VARIABLE: &str = "ONCELOG_DEFAULTS";
 

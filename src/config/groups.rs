@@ -1,8 +1,9 @@
 //! The settings of groups, as the engine takes them.
 
+use oncelog_engine::group::consumer::{Assignor, ConsumerPolicy, Migration};
+use oncelog_engine::group::{Bound, GroupConfig, GroupTuning};
+
 use super::{Groups, MigrationPolicy};
-use crate::engine::group::consumer::{Assignor, ConsumerPolicy, Migration};
-use crate::engine::group::{Bound, GroupConfig, GroupTuning};
 
 impl Groups {
     pub fn config(&self) -> GroupConfig {

@@ -1,5 +1,7 @@
 //! Translates the `KAFKA_…` variables of Kafka's container images into settings.
 
+use oncelog_engine::SortedMap;
+
 use super::accepts::Accepts;
 use super::kafka_names::{ALIASES, Unit, is_ignored, is_lenient, properties};
 use super::kafka_scopes::Scoped;
@@ -8,7 +10,6 @@ use super::sources::{Origin, SourceEntries, entry, unquoted};
 use super::syntax::address_limits;
 use super::table::find;
 use super::{ConfigError, kafka_listeners};
-use crate::engine::SortedMap;
 
 type Vars = SortedMap<String, String>;
 

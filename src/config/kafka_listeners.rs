@@ -3,11 +3,12 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use oncelog_engine::SortedMap;
+
 use super::listeners::sounds_secure;
 use super::sources::{Entry, Origin, entry, unquoted};
 use super::syntax::Syntax;
 use super::{ConfigError, HostPort, Protocol};
-use crate::engine::SortedMap;
 
 const LISTENERS: &str = "LISTENERS";
 const ADVERTISED: &str = "ADVERTISED_LISTENERS";

@@ -2,11 +2,12 @@
 
 use figment::value::Value;
 
+use oncelog_engine::SortedMap;
+use oncelog_engine::catalog::BrokerLevels;
+
 use super::accepts::plain;
 use super::settings::SETTINGS;
 use super::{Config, budgets};
-use crate::engine::SortedMap;
-use crate::engine::catalog::BrokerLevels;
 
 /// Returns the properties that equal a setting, each with its key, sorted by property.
 pub(super) fn properties() -> SortedMap<&'static str, &'static str> {

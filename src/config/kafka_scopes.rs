@@ -1,8 +1,9 @@
 //! Finds Kafka's properties in their general form, and with the prefix `listener.name.NAME.`.
 
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::Mechanism;
 use super::kafka_env::Variable;
-use crate::engine::{SortedMap, SortedSet};
 
 const PREFIX: &str = "listener.name.";
 

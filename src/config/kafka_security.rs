@@ -1,6 +1,8 @@
 //! Kafka's variables about TLS, SASL and ACLs. They are read only if a listener is not PLAINTEXT or `acl.enabled` is set,
 //! because compose files with plaintext listeners carry them too, and rely on their being ignored.
 
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::kafka_env::{Variable, take_or_warn};
 use super::kafka_names::is_lenient;
 use super::kafka_scopes::{Scoped, key_in};
@@ -8,7 +10,6 @@ use super::security::TLS_VERSIONS;
 use super::sources::{Entry, Origin, SourceEntries, entry, unquoted};
 use super::table::find;
 use super::{ConfigError, Protocol, kafka_stores, kafka_users, listeners};
-use crate::engine::{SortedMap, SortedSet};
 
 /// Properties and the settings that they become.
 pub(super) const PROPERTIES: &[(&str, &str)] = &[

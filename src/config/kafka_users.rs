@@ -3,11 +3,12 @@
 use figment::value::{Dict, Value};
 use regex_lite::Regex;
 
+use oncelog_engine::SortedMap;
+
 use super::ConfigError;
 use super::kafka_env::Variable;
 use super::kafka_scopes::Scoped;
 use super::sources::{Entry, Origin, SourceEntries, unquoted};
-use crate::engine::SortedMap;
 
 const JAAS_FILE: &str = "-Djava.security.auth.login.config=";
 

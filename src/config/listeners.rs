@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::address::{Advertised, HostPort};
 use super::sources::{Entry, Environment, Origin};
 use super::values::Values;
 use super::{Config, ConfigError, ConsoleBind, Mechanism, OAuth, Protocol, Tls, nearest};
-use crate::engine::{SortedMap, SortedSet};
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

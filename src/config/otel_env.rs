@@ -1,8 +1,9 @@
 //! Reads the trace endpoint from `OTEL_…` variables. The exporter reads the others, such as headers and timeouts.
 
+use oncelog_engine::SortedMap;
+
 use super::sources::{Origin, SourceEntries, entry};
 use super::{ConfigError, Endpoint};
-use crate::engine::SortedMap;
 
 /// The endpoint for traces only, which includes the path.
 const TRACES: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";

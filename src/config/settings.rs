@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+use oncelog_engine::SortedSet;
+use oncelog_engine::client_metrics::MAX_PUSH_BYTES;
+
 use super::accepts::Accepts::{
     self, Address, AddressOrOff, Advertised, Age, Choice, Directory, Hosts, Level, Parsed, Switch, Words,
 };
@@ -13,8 +16,6 @@ use super::{
     AwsVariables, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio,
     SchemaRegistry, Secret, Tls,
 };
-use crate::engine::SortedSet;
-use crate::engine::client_metrics::MAX_PUSH_BYTES;
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
 const INT: i64 = i32::MAX as i64;
@@ -38,6 +39,7 @@ settings! {
         acls: Vec<DeclaredAcl>,
         /// The keys that were set explicitly, even if to their default value.
         given: SortedSet<&'static str>,
+        build: super::BuildFacts,
     }
 
     data_dir: PathBuf = "./data", Directory, kafka "log.dirs", "directory for partition logs and metadata";

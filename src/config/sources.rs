@@ -7,12 +7,13 @@ use figment::Provider;
 use figment::providers::{Format, Toml};
 use figment::value::{Dict, Value};
 
+use oncelog_engine::SortedMap;
+
 use super::flags::Flags;
 use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
 use super::table::{find, variable};
 use super::{ConfigError, defaults, home, kafka_env, listeners, nearest, otel_env};
-use crate::engine::SortedMap;
 
 /// The variables of the project's compose file and scripts, which may be exported where a broker starts.
 const NOT_SETTINGS: &[&str] = &["IMAGE", "REVISION", "TOOLS"];

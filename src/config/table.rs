@@ -5,11 +5,12 @@ use std::ops::RangeInclusive;
 
 use figment::value::Value;
 
+use oncelog_engine::catalog::broker_default;
+
 use super::accepts::{Accepts, count};
 use super::settings::SETTINGS;
 use super::syntax::Syntax;
 use super::{ListenerName, listeners};
-use crate::engine::catalog::broker_default;
 
 pub(super) struct Setting {
     pub(super) key: &'static str,

@@ -1,15 +1,15 @@
 mod image;
 mod kafka;
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+
+use oncelog_engine::SortedMap;
 
 use super::accepts::Accepts;
 use super::settings::SETTINGS;
 use super::sources::of_kubernetes;
 use super::table::variable;
 use super::*;
-use crate::engine::SortedMap;
 
 /// Loads with these variables (`NAME=value`), this file and these arguments.
 pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedConfig, ConfigError> {
@@ -22,8 +22,24 @@ pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedCon
     let vars = vars.iter().map(pair).collect::<SortedMap<_, _>>();
     let environment =
         Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Environment::default() };
-    let (_, flags) = crate::cli::parse(args.iter().map(OsString::from))?;
-    Config::load(&flags, &environment)
+    Config::load(&flags(args), &environment)
+}
+
+/// Takes pairs of a flag and its value, as the command line has them.
+pub(super) fn flags(args: &[&str]) -> Flags {
+    let mut flags = Flags::default();
+    for pair in args.chunks(2) {
+        match *pair {
+            ["--config", file] => flags.config = Some(file.into()),
+            ["--data-dir", dir] => flags.set.push(("data_dir".to_owned(), dir.to_owned(), "--data-dir".to_owned())),
+            ["--set", setting] => {
+                let (key, value) = setting.split_once('=').unwrap();
+                flags.set.push((key.to_owned(), value.to_owned(), format!("--set {key}")));
+            }
+            _ => panic!("{pair:?} sets nothing"),
+        }
+    }
+    flags
 }
 
 pub(super) fn env(vars: &[&str]) -> Result<LoadedConfig, ConfigError> {
@@ -71,7 +87,7 @@ fn every_field_holds_what_its_setting_accepts() {
 #[test]
 fn a_default_is_declared_once() {
     for setting in SETTINGS {
-        let reported = setting.property.and_then(crate::engine::catalog::broker_default);
+        let reported = setting.property.and_then(oncelog_engine::catalog::broker_default);
         assert!(setting.default.is_none() || reported.is_none(), "{}", setting.key);
     }
 }
@@ -619,7 +635,7 @@ fn reference() -> String {
 #[test]
 fn settings_reference_is_up_to_date() {
     const GENERATED: &str = "<!-- The rest of this page is generated. -->";
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/settings.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/settings.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let (prose, _) = page.split_once(GENERATED).unwrap();
     let expected = format!("{prose}{GENERATED}\n\n{}", reference());
@@ -627,7 +643,10 @@ fn settings_reference_is_up_to_date() {
         #[expect(clippy::disallowed_methods, reason = "this writes to the source tree, not to a data directory")]
         std::fs::write(&path, expected).unwrap();
     } else {
-        assert!(page == expected, "docs/settings.md is stale: run `UPDATE_DOCS=1 cargo test --lib settings_reference`");
+        assert!(
+            page == expected,
+            "docs/settings.md is stale: run `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`"
+        );
     }
 }
 

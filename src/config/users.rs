@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use figment::value::Value;
 
+use oncelog_engine::SortedSet;
+
 use super::secret::{BYTE_ORDER_MARK, HIDDEN};
 use super::{Environment, Secret};
-use crate::engine::SortedSet;
 
 /// A user that can authenticate as soon as clients are served.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use figment::value::{Empty, Value};
 
+use oncelog_engine::SortedMap;
+
 use super::accepts::whole;
 use super::settings::SETTINGS;
 use super::sources::{Entry, Origin};
 use super::table::find;
 use super::{ConfigError, ConsoleBind, DeclaredTopic, Endpoint, HostPort, Ratio, declared, syntax};
-use crate::engine::SortedMap;
 
 /// The entry in effect for each key. A setting that has no value has no entry.
 pub(super) struct Values(SortedMap<String, Entry>);

@@ -4,7 +4,7 @@ pub mod replicas;
 pub mod session;
 pub mod sessions;
 
-use crate::engine::{Offset, Refusal};
+use crate::{Offset, Refusal};
 
 /// A consumer's isolation level (T-510).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,7 @@ pub enum PositionCheck {
 }
 
 /// Validates a fetch position (F-729 to F-732). `epoch_end` returns the largest epoch that is not above its argument,
-/// with that epoch's end offset, like [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of).
+/// with that epoch's end offset, like [`LeaderEpochs::end_of`](crate::log::LeaderEpochs::end_of).
 pub fn check_position(
     position: &FetchPosition,
     bounds: &ReadBounds,

@@ -6,8 +6,8 @@
 
 use std::borrow::Borrow;
 
-use crate::engine::SortedMap;
-use crate::engine::sorted::{Entry, Hint};
+use crate::SortedMap;
+use crate::sorted::{Entry, Hint};
 
 #[derive(Debug, Clone)]
 pub struct Layered<K, V> {

@@ -20,11 +20,12 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::time::{Sleep, sleep};
 
+use oncelog_auth::http_client;
+use oncelog_auth::{advice, tls};
+use oncelog_config::{HostPort, Secret};
+
 use super::caller::OPERATOR_HEADER;
 use super::v1::Problem;
-use crate::auth::{advice, tls};
-use crate::config::{HostPort, Secret};
-use crate::http_client;
 
 /// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);

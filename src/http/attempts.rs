@@ -7,8 +7,9 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use oncelog_config::Config;
+
 use super::ApiError;
-use crate::config::Config;
 
 /// Addresses share a fixed number of queues, so no number of clients makes this grow.
 const QUEUES: u8 = 255;

@@ -5,12 +5,13 @@ use std::sync::Weak;
 
 use hyper::header::HeaderMap;
 
+use oncelog_engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::broker::Broker;
+
 use super::ApiError;
 use super::sessions::Session;
 use super::v1::{Holder, Requester, Transaction};
-use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
-use crate::runtime::audit::Author;
-use crate::runtime::broker::Broker;
 
 pub(super) const OPERATOR_HEADER: &str = "x-oncelog-operator";
 /// The maximum length of an operator's name. Longer names are truncated.
@@ -18,10 +19,10 @@ const OPERATOR_CHARS: usize = 128;
 
 /// An admitted sender, with its rights at the time of the request.
 #[derive(Clone)]
-pub(crate) struct Caller {
+pub struct Caller {
     pub(super) identity: Identity,
-    pub(crate) address: SocketAddr,
-    pub(crate) permissions: Permissions,
+    pub address: SocketAddr,
+    pub permissions: Permissions,
 }
 
 /// Why a request was admitted.
@@ -38,7 +39,7 @@ pub(super) enum Identity {
 
 impl Caller {
     /// `None` if no ACLs apply to the caller.
-    pub(crate) fn principal(&self) -> Option<&Principal> {
+    pub fn principal(&self) -> Option<&Principal> {
         match &self.identity {
             Identity::Unchecked | Identity::Loopback | Identity::Token => None,
             Identity::User(principal) | Identity::SignedIn(principal, _) => Some(principal),
@@ -46,7 +47,7 @@ impl Caller {
     }
 
     /// The principal in whose name the broker acts for the caller.
-    pub(crate) fn acting_as(&self) -> Principal {
+    pub fn acting_as(&self) -> Principal {
         self.principal().cloned().unwrap_or_else(Principal::operator)
     }
 
@@ -55,7 +56,7 @@ impl Caller {
     }
 
     /// Returns the caller with its current rights. Fails if its session has ended.
-    pub(crate) fn renewed(&self, broker: &Broker) -> Result<Self, ApiError> {
+    pub fn renewed(&self, broker: &Broker) -> Result<Self, ApiError> {
         if let Identity::SignedIn(_, session) = &self.identity {
             let is_valid = session.upgrade().is_some_and(|session| session.is_valid(broker));
             is_valid.then_some(()).ok_or_else(|| ApiError::unauthorized("The session has ended. Sign in again."))?;
@@ -76,37 +77,37 @@ impl Caller {
         Ok(Requester { operator, address: self.address.to_string() })
     }
 
-    pub(crate) fn is_unrestricted(&self) -> bool {
+    pub fn is_unrestricted(&self) -> bool {
         self.permissions.is_unrestricted()
     }
 
-    pub(crate) fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
+    pub fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         self.permissions.allows(operation, kind, name)
     }
 
-    pub(crate) fn may_on_cluster(&self, operation: Operation) -> bool {
+    pub fn may_on_cluster(&self, operation: Operation) -> bool {
         self.may(operation, ResourceType::Cluster, CLUSTER)
     }
 
     /// The right of WriteTxnMarkers (T-909), with which any transaction can be aborted.
-    pub(crate) fn may_write_markers(&self) -> bool {
+    pub fn may_write_markers(&self) -> bool {
         self.may_on_cluster(Operation::Alter) || self.may_on_cluster(Operation::ClusterAction)
     }
 
-    pub(crate) fn sees_topic(&self, name: &str) -> bool {
+    pub fn sees_topic(&self, name: &str) -> bool {
         self.may(Operation::Describe, ResourceType::Topic, name)
     }
 
-    pub(crate) fn sees_group(&self, id: &str) -> bool {
+    pub fn sees_group(&self, id: &str) -> bool {
         self.may(Operation::Describe, ResourceType::Group, id)
     }
 
-    pub(crate) fn sees_transaction(&self, id: &str) -> bool {
+    pub fn sees_transaction(&self, id: &str) -> bool {
         self.may(Operation::Describe, ResourceType::TransactionalId, id)
     }
 
     /// Requires a right. The error is the same whether or not the resource exists.
-    pub(crate) fn needs(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ApiError> {
+    pub fn needs(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ApiError> {
         if self.may(operation, kind, name) {
             return Ok(());
         }
@@ -114,16 +115,16 @@ impl Caller {
         Err(ApiError::forbidden(format!("You need the right {operation} on the {}{name}.", resource_words(kind))))
     }
 
-    pub(crate) fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
+    pub fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
         self.needs(operation, ResourceType::Cluster, CLUSTER)
     }
 
-    pub(crate) fn needs_on_topic(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
+    pub fn needs_on_topic(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
         self.needs(operation, ResourceType::Topic, name)
     }
 
     /// The operations on a resource that the caller lacks, so that a page need not offer them.
-    pub(crate) fn denied(&self, kind: ResourceType, name: &str) -> Vec<&'static str> {
+    pub fn denied(&self, kind: ResourceType, name: &str) -> Vec<&'static str> {
         kind.operations()
             .iter()
             .filter(|operation| !self.may(**operation, kind, name))
@@ -132,7 +133,7 @@ impl Caller {
     }
 
     /// Removes the partitions and groups that the caller may not describe (T-917).
-    pub(crate) fn redact(&self, transaction: &mut Transaction) {
+    pub fn redact(&self, transaction: &mut Transaction) {
         transaction.partitions.retain(|partition| self.sees_topic(&partition.topic));
         transaction.groups.retain(|group| self.sees_group(group));
     }
@@ -140,7 +141,7 @@ impl Caller {
 
 impl Holder {
     /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
-    pub(crate) fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
+    pub fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
         let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
         let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
         if self.transactional_id.as_deref().map_or(reads, describes) {

@@ -18,8 +18,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::auth::tls::Acceptor;
-use crate::engine::access::Principal;
+use oncelog_auth::tls::Acceptor;
+use oncelog_engine::access::Principal;
 
 pub(super) const MAX_HEAD_BYTES: usize = 16_384;
 /// The timeout for reading a request head, which is also the idle timeout of a keep-alive connection.

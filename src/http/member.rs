@@ -14,13 +14,14 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use oncelog_auth::tls::Acceptor;
+use oncelog_broker::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
+use oncelog_config::{ClientAuth, Config};
+use oncelog_runtime::cluster::{Lead, Login};
+
 use super::connections::{self, Listening, Remote};
 use super::console::{Console, guard, port as console};
 use super::{ApiError, admin};
-use crate::auth::tls::Acceptor;
-use crate::config::{ClientAuth, Config};
-use crate::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
-use crate::runtime::cluster::{Lead, Login};
 
 /// These describe the broker that is asked.
 const OWN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
@@ -28,7 +29,7 @@ const OWN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 type AnyError = Box<dyn Error + Send + Sync>;
 type AnyResponse = Response<UnsyncBoxBody<Bytes, AnyError>>;
 
-pub(crate) struct MemberPorts {
+pub struct MemberPorts {
     config: Arc<Config>,
     dialer: Arc<Dialer>,
     following: Arc<admin::Port>,
@@ -50,21 +51,21 @@ fn refusal(port: HttpPort, error: ApiError) -> AnyResponse {
 }
 
 impl MemberPorts {
-    pub(crate) fn new(config: Arc<Config>, dialer: Arc<Dialer>, following: admin::Port) -> Arc<Self> {
+    pub fn new(config: Arc<Config>, dialer: Arc<Dialer>, following: admin::Port) -> Arc<Self> {
         Arc::new(Self { config, dialer, following: Arc::new(following), leading: OnceLock::new() })
     }
 
     /// Call this before the lead becomes [`Lead::Own`].
-    pub(crate) fn lead_with(&self, admin: admin::Port, console: Option<Console>) {
+    pub fn lead_with(&self, admin: admin::Port, console: Option<Console>) {
         self.leading.get_or_init(|| (Arc::new(admin), console.map(console::Port::new)));
     }
 
-    pub(crate) async fn serve_admin(self: Arc<Self>, listener: TcpListener, stop: watch::Receiver<bool>) {
+    pub async fn serve_admin(self: Arc<Self>, listener: TcpListener, stop: watch::Receiver<bool>) {
         let listening = self.following.listening(listener);
         self.serve(HttpPort::Admin, listening, admin::MAX_CONNECTIONS, stop).await;
     }
 
-    pub(crate) async fn serve_console(
+    pub async fn serve_console(
         self: Arc<Self>,
         listener: TcpListener,
         tls: Option<Arc<Acceptor>>,
@@ -80,7 +81,7 @@ impl MemberPorts {
     }
 
     /// Serves the requests that followers forward to this broker.
-    pub(crate) fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
+    pub fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
         Box::new(move |stream, HttpClient { port, address, certificate }| {
             let (ports, remote) = (Arc::clone(&self), Remote { address, certificate });
             let route = move |request| Arc::clone(&ports).route(port, request, remote.clone());

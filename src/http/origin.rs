@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use hyper::header::HeaderMap;
 use hyper::http::uri::Authority;
 
-use crate::config::HostPort;
+use oncelog_config::HostPort;
 
 const PROXY_HEADERS: [&str; 5] = ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 

@@ -13,37 +13,37 @@ pub(super) type FullResponse = Response<Full<Bytes>>;
 
 /// A status, and one sentence that says what is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ApiError {
-    pub(crate) status: StatusCode,
-    pub(crate) sentence: String,
+pub struct ApiError {
+    pub status: StatusCode,
+    pub sentence: String,
 }
 
 impl ApiError {
-    pub(crate) fn new(status: StatusCode, sentence: impl Into<String>) -> Self {
+    pub fn new(status: StatusCode, sentence: impl Into<String>) -> Self {
         Self { status, sentence: sentence.into() }
     }
 
-    pub(crate) fn invalid(sentence: impl Into<String>) -> Self {
+    pub fn invalid(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, sentence)
     }
 
-    pub(crate) fn unauthorized(sentence: impl Into<String>) -> Self {
+    pub fn unauthorized(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::UNAUTHORIZED, sentence)
     }
 
-    pub(crate) fn forbidden(sentence: impl Into<String>) -> Self {
+    pub fn forbidden(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, sentence)
     }
 
-    pub(crate) fn unknown(sentence: impl Into<String>) -> Self {
+    pub fn unknown(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, sentence)
     }
 
-    pub(crate) fn conflict(sentence: impl Into<String>) -> Self {
+    pub fn conflict(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::CONFLICT, sentence)
     }
 
-    pub(crate) fn unavailable(sentence: impl Into<String>) -> Self {
+    pub fn unavailable(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, sentence)
     }
 
@@ -51,7 +51,7 @@ impl ApiError {
         json(self.status, &Problem { error: self.sentence })
     }
 
-    pub(crate) fn internal(error: impl std::fmt::Display) -> Self {
+    pub fn internal(error: impl std::fmt::Display) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("The response could not be built: {error}."))
     }
 }

@@ -1,9 +1,10 @@
 //! Who may end a transaction, on either port, and which transactions belong to a user of the console.
 
+use oncelog_engine::TransactionalId;
+use oncelog_engine::access::{Operation, ResourceType};
+
 use super::v1::{Action, Transaction};
 use super::{ApiError, Caller};
-use crate::engine::TransactionalId;
-use crate::engine::access::{Operation, ResourceType};
 
 /// The `client.id` with which the console sends records.
 pub(super) const CLIENT_ID: &str = "oncelog-console";

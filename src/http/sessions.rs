@@ -7,10 +7,10 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
 
-use crate::auth::{random, sha256};
-use crate::engine::SortedMap;
-use crate::engine::access::{Access, ScramCredential};
-use crate::runtime::broker::Broker;
+use oncelog_auth::{random, sha256};
+use oncelog_engine::SortedMap;
+use oncelog_engine::access::{Access, ScramCredential};
+use oncelog_runtime::broker::Broker;
 
 const LIFETIME_MS: i64 = 12 * 3_600_000;
 const IDLE_MS: i64 = 3_600_000;

@@ -3,11 +3,12 @@
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+
 use super::query::Parameter;
-use crate::engine::coordinator::describe::KafkaTxnState;
 
 pub(super) const DEFAULT_LIMIT: usize = 1_000;
-pub(crate) const MAX_LIMIT: usize = 10_000;
+pub const MAX_LIMIT: usize = 10_000;
 
 /// The first items of a list, and the length of the whole list.
 #[derive(Debug, Serialize, Deserialize)]

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
 
+use oncelog_config::DatabaseReplication;
+
 use super::labels::{BucketBytes, BucketOperation, CallResult, FollowerResult};
 use super::series::{Counters, Gauges, Registrar};
 use super::{BUCKETS, Metrics, count, seconds};
-use crate::config::{self, DatabaseReplication};
 
 const GROUP_BUCKETS: &[f64] = &[256.0, 1_024.0, 4_096.0, 16_384.0, 65_536.0, 262_144.0, 1_048_576.0, 4_194_304.0];
 
@@ -67,7 +68,7 @@ pub struct ClusterGauges {
 }
 
 impl Cluster {
-    pub(super) fn new(registrar: &Registrar, settings: &config::Cluster) -> Result<Self, Error> {
+    pub(super) fn new(registrar: &Registrar, settings: &oncelog_config::Cluster) -> Result<Self, Error> {
         let gauge = |name: &str, help| registrar.int_gauge(&format!("cluster_{name}"), help);
         let counter = |name: &str, help| registrar.counter(&format!("cluster_{name}_total"), help);
         let checkpoint = "When the newest checkpoint in the bucket was taken, as a Unix timestamp; 0 if there is none";

@@ -3,10 +3,11 @@
 use parking_lot::Mutex;
 use prometheus::{Error, Gauge, GaugeVec, IntCounter};
 
+use oncelog_engine::TopicName;
+
 use super::series::Registrar;
 use super::topics::{CAP, OTHER};
 use super::{Metrics, seconds};
-use crate::engine::TopicName;
 
 #[derive(Debug)]
 pub(super) struct Damage {

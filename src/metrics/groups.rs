@@ -5,12 +5,13 @@ use std::iter::Sum;
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
+use oncelog_engine::group::share::Tally;
+use oncelog_engine::{GroupId, SortedSet, sort_by};
+
 use super::labels::{Delivery, GivenUpFate, GroupKind, KeptState, Label};
 use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
-use crate::engine::group::share::Tally;
-use crate::engine::{GroupId, SortedSet, sort_by};
 
 /// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,7 +1,7 @@
 //! Label values. They are enums, so that clients cannot create series and every series exists from startup. Topic and
 //! group names are the exception, and `topics.rs`, `traffic.rs` and `groups.rs` cap their number.
 
-use crate::engine::Outcome;
+use oncelog_engine::Outcome;
 
 /// A closed set of label values.
 pub(super) trait Label: Copy + Ord + 'static {

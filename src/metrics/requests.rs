@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
+use oncelog_engine::Refusal;
+
 use super::series::{Counters, Histograms, Registrar};
 use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
-use crate::engine::Refusal;
 
 /// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";

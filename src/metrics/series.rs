@@ -8,8 +8,9 @@ use prometheus::{
     Opts, Registry,
 };
 
+use oncelog_engine::SortedSet;
+
 use super::labels::Label;
-use crate::engine::SortedSet;
 
 /// Creates metrics and registers them with the prefix `oncelog_`.
 #[derive(Debug)]

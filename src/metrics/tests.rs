@@ -1,7 +1,8 @@
+use oncelog_engine::group::share::Tally;
+use oncelog_engine::{GroupId, Outcome, Refusal, SortedMap, SortedSet, TopicName};
+
 use super::topics::{CAP, OTHER};
 use super::*;
-use crate::engine::group::share::Tally;
-use crate::engine::{GroupId, Outcome, Refusal, SortedMap, SortedSet, TopicName};
 
 const VERSION_LABEL: &str = concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"");
 

@@ -3,9 +3,10 @@
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter};
 
+use oncelog_engine::{TopicName, sort_by};
+
 use super::Metrics;
 use super::series::Registrar;
-use crate::engine::{TopicName, sort_by};
 
 /// The maximum number of topics or groups with their own series.
 pub(super) const CAP: usize = 200;

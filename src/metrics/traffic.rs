@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 use prometheus::{Error, IntCounter, IntCounterVec};
 
+use oncelog_engine::{SortedMap, SortedSet, TopicName};
+
 use super::Metrics;
 use super::series::Registrar;
 use super::topics::{CAP, OTHER};
-use crate::engine::{SortedMap, SortedSet, TopicName};
 
 /// One topic's counters.
 #[derive(Debug)]

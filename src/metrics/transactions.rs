@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
 
+use oncelog_engine::Outcome;
+
 use super::labels::Label;
 use super::series::{Counters, Gauges, Histograms, Registrar};
 use super::{
     BUCKETS, EndReason, FaultKind, FencingReason, Invariant, LONG_BUCKETS, MarkerError, MarkerResult, Metrics,
     OperatorAction, Phase, PreviousClient, SequenceError, TransactionState, Verified, count, seconds,
 };
-use crate::engine::Outcome;
 
 #[derive(Debug)]
 pub(super) struct Transactions {

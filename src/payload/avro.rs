@@ -9,9 +9,10 @@ use apache_avro::types::Value;
 use apache_avro::{BigDecimal, Schema, util};
 use serde_json::{Value as Json, json};
 
+use oncelog_engine::{SortedMap, sort_by_key};
+
 use super::json::{Writer, Written, utc};
 use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
-use crate::engine::{SortedMap, sort_by_key};
 
 /// The memory that one decoded value may take.
 const MAX_DECODED_BYTES: usize = 4 << 20;

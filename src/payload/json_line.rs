@@ -5,9 +5,10 @@ use base64::prelude::BASE64_STANDARD;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::build::Record;
+
 use super::{Framed, Meaning, Shown};
-use crate::engine::Offset;
-use crate::engine::batch::build::Record;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]

@@ -11,9 +11,10 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value,
 };
 
+use oncelog_engine::sort_by;
+
 use super::json::{Writer, Written};
 use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
-use crate::engine::sort_by;
 
 /// A field takes two reads, and a few hundred bytes of memory at most.
 const MAX_READS: usize = 40_000;
@@ -192,7 +193,7 @@ fn is_map_entry(message: &DescriptorProto) -> bool {
 
 /// Without its options an enum may have no aliases, so a number keeps its first name.
 fn strip_enum(choices: &mut EnumDescriptorProto, scope_bytes: usize, parts: &mut Parts) -> Result<(), String> {
-    let mut numbers = crate::engine::SortedSet::new();
+    let mut numbers = oncelog_engine::SortedSet::new();
     choices.options = None;
     choices.value.retain(|value| numbers.insert(value.number()));
     choices.value.iter_mut().for_each(|value| value.options = None);

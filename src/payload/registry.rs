@@ -14,10 +14,11 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, timeout};
 
+use oncelog_auth::web;
+use oncelog_config::SchemaRegistry;
+use oncelog_engine::{SortedMap, SortedSet};
+
 use super::schema::{Parts, Schema, Source};
-use crate::auth::web;
-use crate::config::SchemaRegistry;
-use crate::engine::{SortedMap, SortedSet};
 
 /// The limit for a schema together with its references.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,17 +7,18 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::config::Authorizer;
-use crate::engine::access::{
+use oncelog_config::Authorizer;
+use oncelog_engine::access::{
     Access, AccessError, Acl, AclFilter, CredentialChange, Permission, Permissions, Policy, Principal, SaltSecret,
 };
-use crate::engine::coordinator::access::select_acls;
-use crate::engine::quota::QuotaChange;
-use crate::engine::{Refusal, SortedSet};
-use crate::runtime::audit::Author;
-use crate::runtime::broker::{Broker, expect_reply};
-use crate::runtime::futures::blocking;
-use crate::runtime::messages::{Command, Reply};
+use oncelog_engine::coordinator::access::select_acls;
+use oncelog_engine::quota::QuotaChange;
+use oncelog_engine::{Refusal, SortedSet};
+
+use crate::audit::Author;
+use crate::broker::{Broker, expect_reply};
+use crate::futures::blocking;
+use crate::messages::{Command, Reply};
 
 /// One commit deletes about this much, by [`Acl::bytes`], so that transactions can commit in between.
 const BYTES_PER_TURN: usize = 256 << 10;
@@ -136,8 +137,9 @@ fn new_secret() -> SaltSecret {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::access::samples::acl;
+
     use super::*;
-    use crate::engine::access::tests::acl;
 
     #[test]
     fn a_large_deletion_takes_several_commits_and_ends_with_the_acls_that_deny() {

@@ -4,25 +4,26 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{
+use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Reassignment, Replication, Topic,
 };
-use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::coordinator::groups::GroupTopics;
-use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
-use crate::engine::group::{GroupDescription, GroupListing};
-use crate::engine::partition::{AdminMarker, ProducerState};
-use crate::engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
-use crate::runtime::audit::{AuditLines, Author};
-use crate::runtime::broker::{Broker, await_reply, expect_reply, new_topic_id, unexpected_reply};
-use crate::runtime::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
-use crate::runtime::messages::{
+use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::groups::GroupTopics;
+use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
+use oncelog_engine::group::{GroupDescription, GroupListing};
+use oncelog_engine::partition::{AdminMarker, ProducerState};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
+
+use crate::audit::{AuditLines, Author};
+use crate::broker::{Broker, await_reply, expect_reply, new_topic_id, unexpected_reply};
+use crate::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
+use crate::messages::{
     Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
     TopicKey,
 };
-use crate::runtime::pending_replies::PendingReply;
-use crate::runtime::readable::whole_bounds;
-use crate::runtime::router::Router;
+use crate::pending_replies::PendingReply;
+use crate::readable::whole_bounds;
+use crate::router::Router;
 
 // ---- Topics and partitions ----
 

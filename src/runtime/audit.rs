@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::engine::access::Principal;
-use crate::engine::catalog::{Catalog, TopicSettings};
-use crate::engine::{Offset, PartitionId, SortedMap, SortedSet};
+use oncelog_engine::access::Principal;
+use oncelog_engine::catalog::{Catalog, TopicSettings};
+use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
 
 /// A line names at most this many partitions, and counts the others.
 const NAMED_PARTITIONS: usize = 256;

@@ -13,19 +13,20 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use tokio::sync::oneshot;
 
-use crate::clock::Clock;
-use crate::engine::log::segments::parse_file_name;
-use crate::engine::{Now, Offset, PartitionId, SortedMap, SortedSet, TopicId};
-use crate::runtime::broker::Broker;
-use crate::runtime::coordinator::Coordinator;
-use crate::runtime::messages::{CoordinatorMessage, PartitionMessage};
-use crate::runtime::partition::load::PartitionSource;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::log::{KeepSnapshots, LogSpan, remove_condemned};
-use crate::store::os_disk::OsDisk;
-use crate::store::space::SpaceLevel;
+use oncelog_clock::Clock;
+use oncelog_engine::log::segments::parse_file_name;
+use oncelog_engine::{Now, Offset, PartitionId, SortedMap, SortedSet, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{KeepSnapshots, LogSpan, remove_condemned};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::space::SpaceLevel;
+
+use crate::broker::Broker;
+use crate::coordinator::Coordinator;
+use crate::messages::{CoordinatorMessage, PartitionMessage};
+use crate::partition::load::PartitionSource;
+use crate::router::Router;
 
 /// A backup expires unless it is renewed within this time.
 pub const LEASE_MS: i64 = 30_000;
@@ -241,7 +242,7 @@ impl Backups {
     }
 
     /// Ends the active backup for the test harness, which has no router.
-    #[cfg(simulator)]
+    #[cfg(any(test, feature = "testing"))]
     pub(super) fn end_with(&self, unlink: impl FnMut(PartitionId)) {
         let ended = self.take(&mut self.active.lock());
         remove_retained_with(ended, unlink);

@@ -7,36 +7,37 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::engine::access::Policy;
-use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
-use crate::engine::client_metrics::Reports;
-use crate::engine::coordinator::clients::TxnClient;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::txn::Addition;
-use crate::engine::{
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_engine::access::Policy;
+use oncelog_engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
+use oncelog_engine::client_metrics::Reports;
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::txn::Addition;
+use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
-use crate::metrics::Metrics;
-use crate::runtime::aborts::Aborts;
-use crate::runtime::audit::{Author, Consumers};
-use crate::runtime::cluster::{FollowedLogs, Leadership, Membership};
-use crate::runtime::codec_pool::CodecPool;
-use crate::runtime::denials::Denials;
-use crate::runtime::faults::Faults;
-use crate::runtime::fencing::ConnectedClients;
-use crate::runtime::fetch_sessions::FetchSessions;
-use crate::runtime::log_reads::Reads;
-use crate::runtime::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
-use crate::runtime::pending_replies::PendingReply;
-use crate::runtime::quotas::Throttling;
-use crate::runtime::response_memory::ResponseMemory;
-use crate::runtime::router::Router;
+use oncelog_metrics::Metrics;
 
-pub use crate::runtime::readable::Readable;
+use crate::aborts::Aborts;
+use crate::audit::{Author, Consumers};
+use crate::cluster::{FollowedLogs, Leadership, Membership};
+use crate::codec_pool::CodecPool;
+use crate::denials::Denials;
+use crate::faults::Faults;
+use crate::fencing::ConnectedClients;
+use crate::fetch_sessions::FetchSessions;
+use crate::log_reads::Reads;
+use crate::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
+use crate::pending_replies::PendingReply;
+use crate::quotas::Throttling;
+use crate::response_memory::ResponseMemory;
+use crate::router::Router;
+
+pub use crate::readable::Readable;
 pub use produce::{AppendRefusal, Batch};
 
 /// The entry point for all requests. The owners make the decisions.
@@ -246,7 +247,7 @@ impl Broker {
 pub(super) fn new_topic_id() -> TopicId {
     loop {
         let id = TopicId(*uuid::Uuid::new_v4().as_bytes());
-        if crate::engine::catalog::is_valid_topic_id(id) {
+        if oncelog_engine::catalog::is_valid_topic_id(id) {
             return id;
         }
     }
@@ -266,7 +267,7 @@ pub(super) fn unexpected_reply() -> Refusal {
 /// Takes the value out of a reply that must be of the given variant.
 macro_rules! expect_reply {
     ($variant:path, $reply:expr) => {
-        if let $variant(value) = $reply { Ok(value) } else { Err(crate::runtime::broker::unexpected_reply()) }
+        if let $variant(value) = $reply { Ok(value) } else { Err(crate::broker::unexpected_reply()) }
     };
 }
 pub(super) use expect_reply;

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as Turns, MutexGuard, Semaphore};
 
-use crate::engine::SortedMap;
-use crate::engine::batch::CodecBudget;
-use crate::runtime::log_reads::Reserved;
+use oncelog_engine::SortedMap;
+use oncelog_engine::batch::CodecBudget;
+
+use crate::log_reads::Reserved;
 
 /// The maximum number of concurrent jobs of ordinary size. A job that needs more memory runs alone.
 const MAX_CONCURRENT: usize = 4;

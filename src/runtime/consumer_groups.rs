@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::engine::access::{Operation, Permissions, ResourceType};
-use crate::engine::catalog::Topic;
-use crate::engine::group::consumer::{
+use oncelog_engine::access::{Operation, Permissions, ResourceType};
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::group::consumer::{
     ConsumerDescription, HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
 };
-use crate::engine::{GroupId, Refusal, SortedSet, TopicName};
-use crate::runtime::broker::{Broker, expect_reply};
-use crate::runtime::messages::{Command, Reply, StateQuery};
+use oncelog_engine::{GroupId, Refusal, SortedSet, TopicName};
+
+use crate::broker::{Broker, expect_reply};
+use crate::messages::{Command, Reply, StateQuery};
 
 /// How many names are matched before other tasks get the thread.
 const NAMES_AT_ONCE: usize = 16;

@@ -1,8 +1,9 @@
 //! The topics that the configuration declares, which startup creates and a reset creates again.
 
-use crate::config::DeclaredTopic;
-use crate::engine::catalog::{Catalog, CatalogError, CreateTopic, TopicPlan};
-use crate::runtime::broker::Broker;
+use oncelog_config::DeclaredTopic;
+use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, TopicPlan};
+
+use crate::broker::Broker;
 
 pub fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();

@@ -4,10 +4,11 @@ use std::net::SocketAddr;
 
 use parking_lot::Mutex;
 
-use crate::engine::access::{Operation, Principal, ResourceType};
-use crate::engine::{SortedMap, SortedSet};
-use crate::metrics::DeniedResource;
-use crate::runtime::broker::Broker;
+use oncelog_engine::access::{Operation, Principal, ResourceType};
+use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_metrics::DeniedResource;
+
+use crate::broker::Broker;
 
 #[cfg(test)]
 mod tests;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use crate::engine::Now;
-use crate::metrics::DiskGauges;
-use crate::runtime::messages::CoordinatorMessage;
-use crate::runtime::retention::SweepMessage;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage};
+use oncelog_engine::Now;
+use oncelog_metrics::DiskGauges;
+use oncelog_store::StoreError;
+use oncelog_store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage};
+
+use crate::messages::CoordinatorMessage;
+use crate::retention::SweepMessage;
+use crate::router::Router;
 
 /// The interval between measurements. Even a fast disk writes less than the low threshold in this time.
 const INTERVAL_MS: i64 = 1_000;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::engine::{PartitionId, Refusal};
-use crate::runtime::broker::Broker;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::log::bytes_of;
+use oncelog_engine::{PartitionId, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::log::bytes_of;
+
+use crate::broker::Broker;
+use crate::router::Router;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskUse {

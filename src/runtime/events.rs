@@ -14,22 +14,23 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::config::Durability;
-use crate::engine::batch::Header;
-use crate::engine::coordinator::dead_letters::Buried;
-use crate::engine::group::share::letters::Origin;
-use crate::engine::group::share::{Cause, DeadRun, Tally};
-use crate::engine::group::{Departure, DepartureReason};
-use crate::engine::txn::end::{EndCause, PendingMarkers};
-use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{
+use oncelog_config::Durability;
+use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::group::share::letters::Origin;
+use oncelog_engine::group::share::{Cause, DeadRun, Tally};
+use oncelog_engine::group::{Departure, DepartureReason};
+use oncelog_engine::txn::end::{EndCause, PendingMarkers};
+use oncelog_engine::txn::{Addition, Ongoing};
+use oncelog_engine::{
     GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId,
 };
-use crate::metrics::{Metrics, PreviousClient, SequenceError};
-use crate::runtime::fencing::{ConnectedClients, Fencing, FencingLog};
-use crate::runtime::history::History;
-use crate::runtime::messages::MarkerStatus;
-use crate::runtime::warnings::WarningLog;
+use oncelog_metrics::{Metrics, PreviousClient, SequenceError};
+
+use crate::fencing::{ConnectedClients, Fencing, FencingLog};
+use crate::history::History;
+use crate::messages::MarkerStatus;
+use crate::warnings::WarningLog;
 
 /// The limit on groups for which unguarded offsets are logged.
 const MAX_UNGUARDED_LOGGED: usize = 1_000;

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::coordinator::clients::{LastClient, TxnClient};
-use crate::engine::{Now, Producer, SortedMap, SortedSet, TransactionalId};
-use crate::metrics::{FencingReason, PreviousClient};
+use oncelog_engine::coordinator::clients::{LastClient, TxnClient};
+use oncelog_engine::{Now, Producer, SortedMap, SortedSet, TransactionalId};
+use oncelog_metrics::{FencingReason, PreviousClient};
 
 /// The limit on lines about one id in a window. An ordinary fencing needs two or three: the takeover, and the old
 /// producer's last requests.
@@ -220,8 +220,9 @@ impl Window {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::coordinator::clients::ClientRowState;
+
     use super::*;
-    use crate::engine::coordinator::clients::ClientRowState;
 
     #[test]
     fn repeated_fencings_log_a_few_lines_and_a_count() {

@@ -4,11 +4,12 @@ use std::mem;
 
 use parking_lot::Mutex;
 
-use crate::engine::Refusal;
-use crate::engine::access::Principal;
-use crate::engine::fetch::session::SessionPartitions;
-use crate::engine::fetch::sessions::{FetchKind, FetchSessionCache, SessionLimits};
-use crate::runtime::broker::Broker;
+use oncelog_engine::Refusal;
+use oncelog_engine::access::Principal;
+use oncelog_engine::fetch::session::SessionPartitions;
+use oncelog_engine::fetch::sessions::{FetchKind, FetchSessionCache, SessionLimits};
+
+use crate::broker::Broker;
 
 pub struct FetchSessions(Mutex<FetchSessionCache>);
 

@@ -15,23 +15,24 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use crate::clock::Clock;
-use crate::config::Durability;
-use crate::engine::PartitionId;
-use crate::engine::batch::AssignedBatch;
-use crate::known_bugs::{Bug, is_in};
-use crate::metrics::{Metrics, SyncedFile};
-use crate::runtime::coordinator::{CoordinatorTurn, FlushLevel};
-use crate::runtime::flush_queue::FlushQueue;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::PendingFlush;
-use crate::runtime::partition::published::{Availability, Published, SharedPartition};
-use crate::runtime::rounds::Runner;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::disk::{Disk, Flush};
-use crate::store::journal::{Group, Journal, Settlement};
-use crate::store::space::{Space, SpaceLevel};
+use oncelog_clock::Clock;
+use oncelog_config::Durability;
+use oncelog_engine::PartitionId;
+use oncelog_engine::batch::AssignedBatch;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_metrics::{Metrics, SyncedFile};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, Flush};
+use oncelog_store::journal::{Group, Journal, Settlement};
+use oncelog_store::space::{Space, SpaceLevel};
+
+use crate::coordinator::{CoordinatorTurn, FlushLevel};
+use crate::flush_queue::FlushQueue;
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::PendingFlush;
+use crate::partition::published::{Availability, Published, SharedPartition};
+use crate::rounds::Runner;
+use crate::router::Router;
 
 /// Entries without a waiter are written with the next group, or after this long.
 const LAZY: Duration = Duration::from_millis(100);

@@ -7,14 +7,15 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::engine::batch::Header;
-use crate::engine::log::outline::BatchHead;
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Refusal};
-use crate::runtime::broker::{Broker, Readable};
-use crate::store::StoreError;
-use crate::store::damage_notes::{ReadAt, ReadKind};
-use crate::store::log::{LogRead, ReadMode, ReadOutcome};
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
+
+use crate::broker::{Broker, Readable};
 
 impl Broker {
     /// Returns the first `limit` batches that overlap `range`, without their records.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::runtime::broker::Broker;
-use crate::runtime::partition::published::{Availability, Published};
-use crate::runtime::router::Router;
-use crate::store::log::end_of;
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+use oncelog_store::log::end_of;
+
+use crate::broker::Broker;
+use crate::partition::published::{Availability, Published};
+use crate::router::Router;
 
 /// Where a partition begins and ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

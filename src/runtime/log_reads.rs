@@ -9,15 +9,16 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::engine::batch::{CodecBudget, Header};
-use crate::engine::{Offset, PartitionId, Refusal};
-use crate::runtime::broker::Broker;
-use crate::runtime::partition::published::Availability;
-use crate::runtime::readable::{ReadFailure, Readable};
-use crate::store::StoreError;
-use crate::store::damage_notes::{ReadAt, ReadKind};
-use crate::store::log::repair::repair_advice;
-use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
+use oncelog_engine::batch::{CodecBudget, Header};
+use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::log::repair::repair_advice;
+use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
+
+use crate::broker::Broker;
+use crate::partition::published::Availability;
+use crate::readable::{ReadFailure, Readable};
 
 pub use transfer::{ReadAhead, Selected, Transfer};
 

@@ -8,24 +8,27 @@ use std::sync::Arc;
 pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
 pub use share::{ShareCommand, ShareDetails, ShareReply};
 
-pub use crate::engine::TopicKey;
-use crate::engine::access::{self, Access};
-use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment};
-use crate::engine::coordinator::clients::TxnClient;
-use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::coordinator::groups::GroupTopics;
-use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
-use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use crate::engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
-use crate::engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
-use crate::engine::partition::{AdminMarker, ProducerState, TxnProtocol};
-use crate::engine::quota::QuotaError;
-use crate::engine::txn::{Addition, ConsumerOffset};
-use crate::engine::{
+pub use oncelog_engine::TopicKey;
+use oncelog_engine::access::{self, Access};
+use oncelog_engine::catalog::{
+    Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment,
+};
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::groups::GroupTopics;
+use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
+use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use oncelog_engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
+use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
+use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
+use oncelog_engine::quota::QuotaError;
+use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
 };
-use crate::runtime::access::{AccessChange, AlteredUsers};
-use crate::runtime::audit::{AuditLines, Author};
+
+use crate::access::{AccessChange, AlteredUsers};
+use crate::audit::{AuditLines, Author};
 
 /// A message with its destination. `group_commit` holds it back until the data that it depends on is on disk.
 #[derive(Debug)]
@@ -185,7 +188,7 @@ pub enum Command {
     AbortTxn {
         id: TransactionalId,
     },
-    Fault(crate::runtime::faults::CoordinatorFault),
+    Fault(crate::faults::CoordinatorFault),
     /// Sets the limit on the memory of the state.
     LimitState(usize),
     Query(StateQuery),
@@ -366,7 +369,7 @@ pub enum Reply {
     Producers(Vec<ProducerState>),
     /// DeleteRecords: the new log start.
     LogStart(Offset),
-    Reset(Box<crate::engine::coordinator::reset::ResetSummary>),
+    Reset(Box<oncelog_engine::coordinator::reset::ResetSummary>),
 }
 
 /// The result for one topic name of a CreateTopics request.

@@ -9,34 +9,35 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use crate::clock::Clock;
-use crate::engine::batch::Header;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::Incarnations;
-use crate::engine::partition::MarkerRequest;
-use crate::engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
-use crate::metrics::SyncedFile;
-use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
-use crate::runtime::cluster::Uploads;
-use crate::runtime::damage::Damages;
-use crate::runtime::group_commit::GroupCommit;
-use crate::runtime::messages::{PartitionConfig, PartitionMessage};
-use crate::runtime::partition::lifecycle::Lifecycle;
-use crate::runtime::partition::load::PartitionSource;
-use crate::runtime::partition::ownerless::reply_gone;
-use crate::runtime::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
-use crate::runtime::partition::published::{Availability, SharedPartition};
-use crate::runtime::partition::{LIGHT_BYTES, PartitionOwner, PartitionSettings, PendingFlush};
-use crate::runtime::rounds::Urgency;
-use crate::runtime::router::Router;
-use crate::runtime::warnings::WarningLog;
-use crate::runtime::work_queue::WorkQueue;
-use crate::store::StoreError;
-use crate::store::cluster::Writer;
-use crate::store::damage_notes::{ReadAt, ReadKind};
-use crate::store::disk::FlushRoute;
-use crate::store::space::Space;
-use crate::store::this_boot::ThisBoot;
+use oncelog_clock::Clock;
+use oncelog_cluster::Writer;
+use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::partition::MarkerRequest;
+use oncelog_engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
+use oncelog_metrics::SyncedFile;
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::disk::FlushRoute;
+use oncelog_store::space::Space;
+use oncelog_store::this_boot::ThisBoot;
+
+use crate::backup::{BackupFiles, Backups, FilesLookup};
+use crate::cluster::Uploads;
+use crate::damage::Damages;
+use crate::group_commit::GroupCommit;
+use crate::messages::{PartitionConfig, PartitionMessage};
+use crate::partition::lifecycle::Lifecycle;
+use crate::partition::load::PartitionSource;
+use crate::partition::ownerless::reply_gone;
+use crate::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
+use crate::partition::published::{Availability, SharedPartition};
+use crate::partition::{LIGHT_BYTES, PartitionOwner, PartitionSettings, PendingFlush};
+use crate::rounds::Urgency;
+use crate::router::Router;
+use crate::warnings::WarningLog;
+use crate::work_queue::WorkQueue;
 
 /// Markers that recovery could not write yet, each with its decision id.
 pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
@@ -282,7 +283,7 @@ impl Partitions {
 
     /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
     /// the old owner's last turn could write into the new directory.
-    pub(in crate::runtime) fn finish_drops(&self, dir: &OsStr) {
+    pub fn finish_drops(&self, dir: &OsStr) {
         let deleted = self.deleted.lock().get(&dir.to_ascii_lowercase()).cloned();
         for slot in deleted.iter().flatten() {
             let mut lifecycle = slot.lifecycle.lock();
@@ -309,16 +310,13 @@ impl Partitions {
     }
 
     /// The leader epochs that the logs may hold.
-    pub(in crate::runtime) fn starts(&self) -> &Incarnations {
+    pub fn starts(&self) -> &Incarnations {
         &self.settings.starts
     }
 
     /// Lists the files of all partitions for a backup, and fails if any cannot be read. No turn may run meanwhile.
     /// `unopened` holds earlier lookups, each valid until its partition is opened.
-    pub(in crate::runtime) fn files(
-        &self,
-        unopened: &SortedMap<PartitionId, FilesLookup>,
-    ) -> Result<Vec<BackupFiles>, String> {
+    pub fn files(&self, unopened: &SortedMap<PartitionId, FilesLookup>) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
         let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.lifecycle.lock().files(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
@@ -345,8 +343,8 @@ impl Partitions {
     }
 
     /// Hands the partitions to the test harness, which has no threads.
-    #[cfg(any(test, simulator))]
-    pub(crate) fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
         let slots = self.slots.into_inner().into_iter();
         let lifecycle =
             |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.lifecycle.into_inner())));

@@ -6,8 +6,9 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
-use crate::engine::ReplyTo;
-use crate::runtime::messages::Reply;
+use oncelog_engine::ReplyTo;
+
+use crate::messages::Reply;
 
 /// The low bits of a [`ReplyTo`] name its shard, the next ones count the requests, and those from here on name its place.
 const PLACE_SHIFT: u32 = 42;

@@ -5,15 +5,16 @@ use std::hash::{BuildHasher, RandomState};
 
 use parking_lot::Mutex;
 
-use crate::engine::Refusal;
-use crate::engine::access::Principal;
-use crate::engine::quota::{Direction, QuotaChange, QuotaError, Usage};
-use crate::metrics::Quota;
-use crate::runtime::access::AccessChange;
-use crate::runtime::audit::Author;
-use crate::runtime::broker::{Broker, expect_reply};
-use crate::runtime::messages::Reply;
-use crate::runtime::warnings::WarningLog;
+use oncelog_engine::Refusal;
+use oncelog_engine::access::Principal;
+use oncelog_engine::quota::{Direction, QuotaChange, QuotaError, Usage};
+use oncelog_metrics::Quota;
+
+use crate::access::AccessChange;
+use crate::audit::Author;
+use crate::broker::{Broker, expect_reply};
+use crate::messages::Reply;
+use crate::warnings::WarningLog;
 
 #[derive(Debug)]
 pub(super) struct Throttling {

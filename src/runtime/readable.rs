@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::engine::fetch::{Isolation, ReadBounds};
-use crate::engine::{Offset, PartitionId, Refusal};
-use crate::runtime::broker::Broker;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::published::{Availability, Published, SharedPartition};
-use crate::store::StoreError;
-use crate::store::log::LogReader;
+use oncelog_engine::fetch::{Isolation, ReadBounds};
+use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::log::LogReader;
+
+use crate::broker::Broker;
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::published::{Availability, Published, SharedPartition};
 
 /// How long a reader waits for a partition to open before it gets a retriable error. After a full disk, only a new
 /// request makes the partition try again.
@@ -73,7 +74,7 @@ impl Readable {
     }
 
     /// The largest epoch of the log that is not above `requested`, and where it ends; see
-    /// [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of) (F-752).
+    /// [`LeaderEpochs::end_of`](oncelog_engine::log::LeaderEpochs::end_of) (F-752).
     pub fn epoch_end(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         self.reader.as_ref().map_or((-1, -1), |reader| reader.epoch_end(requested, current, end))
     }

@@ -1,8 +1,9 @@
 //! Whether the broker can serve clients.
 
-use crate::runtime::broker::Broker;
-use crate::runtime::cluster::Leadership;
-use crate::store::log::repair::repair_advice;
+use oncelog_store::log::repair::repair_advice;
+
+use crate::broker::Broker;
+use crate::cluster::Leadership;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Readiness {

@@ -5,25 +5,26 @@
 
 use std::sync::Arc;
 
-use crate::config::Durability;
-use crate::engine::coordinator::CoordinatorState;
-use crate::engine::coordinator::recover::Reconciled;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::partition::{Grant, MarkerRequest};
-use crate::engine::txn::end::{MarkerState, PendingMarkers, after_failure};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
-use crate::runtime::events::Event;
-use crate::runtime::messages::PartitionMessage;
-use crate::runtime::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
-use crate::runtime::partition::load::PartitionSource;
-use crate::runtime::partition::published::{Availability, OldestOpen, Published, SharedPartition};
-use crate::runtime::partition::turn::Phase;
-use crate::runtime::partition::{PartitionOwner, PartitionSettings};
-use crate::runtime::partitions::{MarkerBacklog, Partitions};
-use crate::runtime::restored::{StoreRows, commit, fence_clients};
-use crate::store::disk::Disk;
-use crate::store::journal::ReplayedLog;
-use crate::store::{StoreError, parallel, restored};
+use oncelog_config::Durability;
+use oncelog_engine::coordinator::CoordinatorState;
+use oncelog_engine::coordinator::recover::Reconciled;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::partition::{Grant, MarkerRequest};
+use oncelog_engine::txn::end::{MarkerState, PendingMarkers, after_failure};
+use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::ReplayedLog;
+use oncelog_store::{StoreError, parallel, restored};
+
+use crate::events::Event;
+use crate::messages::PartitionMessage;
+use crate::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
+use crate::partition::load::PartitionSource;
+use crate::partition::published::{Availability, OldestOpen, Published, SharedPartition};
+use crate::partition::turn::Phase;
+use crate::partition::{PartitionOwner, PartitionSettings};
+use crate::partitions::{MarkerBacklog, Partitions};
+use crate::restored::{StoreRows, commit, fence_clients};
 
 /// The inputs of partition recovery.
 pub struct PartitionRecovery<'a> {

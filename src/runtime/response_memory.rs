@@ -1,6 +1,6 @@
 //! The memory of large responses without records, from when they are built until they are sent.
 
-use crate::runtime::log_reads::{Reads, Reserved};
+use crate::log_reads::{Reads, Reserved};
 
 /// A kind of request with a pool of its own, so that a client that does not read delays no other kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,14 +2,15 @@
 //!
 //! The mark stays until recovery has finished, so an interrupted startup fences again. No client is served in between.
 
-use crate::engine::coordinator::CoordinatorState;
-use crate::engine::coordinator::restore::Replaced;
-use crate::engine::coordinator::rows::Rows;
-use crate::engine::{GroupId, Now, TransactionalId};
-use crate::metrics::FencingReason;
-use crate::runtime::events::{Event, Events};
-use crate::runtime::fencing::Fencing;
-use crate::store::StoreError;
+use oncelog_engine::coordinator::CoordinatorState;
+use oncelog_engine::coordinator::restore::Replaced;
+use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::{GroupId, Now, TransactionalId};
+use oncelog_metrics::FencingReason;
+use oncelog_store::StoreError;
+
+use crate::events::{Event, Events};
+use crate::fencing::Fencing;
 
 /// Commits rows, and returns when they are durable.
 pub type StoreRows<'a> = &'a mut dyn FnMut(&Rows) -> Result<(), StoreError>;

@@ -7,15 +7,16 @@
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
-use crate::clock::Clock;
-use crate::engine::catalog::BrokerLevels;
-use crate::engine::log::Retention;
-use crate::engine::{Now, PartitionId};
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::published::Availability;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::log::{LogReader, may_expire};
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::log::Retention;
+use oncelog_engine::{Now, PartitionId};
+use oncelog_store::StoreError;
+use oncelog_store::log::{LogReader, may_expire};
+
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::published::Availability;
+use crate::router::Router;
 
 /// How long a sealed segment stays open at most after its last read. Without this, a broker with many segments would
 /// reach its limit of open files and stay there, unable to write a marker that needs a new file.

@@ -6,16 +6,17 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-use crate::engine::access::Access;
-use crate::engine::catalog::Catalog;
-use crate::metrics::Metrics;
-use crate::runtime::compaction::status::Statuses;
-use crate::runtime::coordinator::inbox::Inbox;
-use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
-use crate::runtime::partitions::Partitions;
-use crate::runtime::pending_replies::PendingReplies;
-use crate::runtime::rounds::Rounds;
-use crate::store::StoreError;
+use oncelog_engine::access::Access;
+use oncelog_engine::catalog::Catalog;
+use oncelog_metrics::Metrics;
+use oncelog_store::StoreError;
+
+use crate::compaction::status::Statuses;
+use crate::coordinator::inbox::Inbox;
+use crate::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
+use crate::partitions::Partitions;
+use crate::pending_replies::PendingReplies;
+use crate::rounds::Rounds;
 
 /// Registers the partitions of a catalog update before the catalog is published.
 pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &Partitions) + Send + Sync>;

@@ -5,20 +5,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock::Clock;
-use crate::config::Storage;
-use crate::engine::{Offset, PartitionId};
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::published::Availability;
-use crate::runtime::partitions::Slot;
-use crate::runtime::router::Router;
-use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
-use crate::store::StoreError;
-use crate::store::damage_notes::{DamageNote, ReadAt, ReadKind};
-use crate::store::disk::Disk;
-use crate::store::log::Scrub;
-use crate::store::log::repair::repair_advice;
-use crate::store::scrub_checkpoint::ScrubCheckpoint;
+use oncelog_clock::Clock;
+use oncelog_config::Storage;
+use oncelog_engine::{Offset, PartitionId};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::Scrub;
+use oncelog_store::log::repair::repair_advice;
+use oncelog_store::scrub_checkpoint::ScrubCheckpoint;
+
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::published::Availability;
+use crate::partitions::Slot;
+use crate::router::Router;
+use crate::sleeper::{Sleeper, Stopped, lower_priority};
 
 const STEP_BYTES: u64 = 256 << 10;
 

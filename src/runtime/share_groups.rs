@@ -2,18 +2,17 @@
 
 use std::sync::{Arc, Weak};
 
-use crate::engine::catalog::ConfigEntry;
-use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
-use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
-use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
-use crate::engine::{GroupId, Offset, PartitionId, Refusal};
-use crate::runtime::audit::Author;
-use crate::runtime::broker::{Broker, expect_reply};
-use crate::runtime::messages::{
-    Command, CoordinatorMessage, Reply, ShareCommand, ShareDetails, ShareReply, StateQuery,
-};
-use crate::runtime::router::Router;
+use oncelog_engine::catalog::ConfigEntry;
+use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
+use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
+use oncelog_engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use oncelog_engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
+
+use crate::audit::Author;
+use crate::broker::{Broker, expect_reply};
+use crate::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareDetails, ShareReply, StateQuery};
+use crate::router::Router;
 
 /// Ends the share sessions of a connection when it is dropped, so that other members get their records at once.
 #[derive(Debug)]

@@ -3,8 +3,9 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-use crate::clock::Clock;
-use crate::runtime::retention::SweepMessage;
+use oncelog_clock::Clock;
+
+use crate::retention::SweepMessage;
 
 pub struct Sleeper {
     clock: Clock,
@@ -13,7 +14,7 @@ pub struct Sleeper {
 
 /// The broker is shutting down.
 #[derive(Debug)]
-pub(crate) struct Stopped;
+pub struct Stopped;
 
 impl Sleeper {
     pub fn new(clock: Clock, messages: Receiver<SweepMessage>) -> Self {

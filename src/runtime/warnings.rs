@@ -2,10 +2,10 @@
 
 use parking_lot::Mutex;
 
-use crate::engine::coordinator::memory::StateKind;
-use crate::engine::coordinator::{LimitKind, ReachedLimit};
-use crate::engine::{Now, PartitionId, SortedMap};
-use crate::store::StoreError;
+use oncelog_engine::coordinator::memory::StateKind;
+use oncelog_engine::coordinator::{LimitKind, ReachedLimit};
+use oncelog_engine::{Now, PartitionId, SortedMap};
+use oncelog_store::StoreError;
 
 /// The minimum time between two warnings with the same text.
 const SILENCE_MS: i64 = 10_000;

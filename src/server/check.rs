@@ -1,13 +1,14 @@
 //! Finds what would stop a startup, without changing anything and without any traffic. A broker may be running meanwhile,
 //! so neither the ports nor the lock are tried.
 
+use oncelog_auth::Tokens;
+use oncelog_auth::tls::Acceptor;
+use oncelog_config::{CERTS_DIR, Config, ConsoleBind, Source, Store};
+use oncelog_store::unfinished::{refuse_unfinished_copy, refuse_unfinished_repair};
+
 use super::cluster::{BackEnds, refuse_other_mode};
 use super::listener_security::unusable_jwks;
 use super::{StartError, declared, declared_access, kafka_volume};
-use crate::auth::Tokens;
-use crate::auth::tls::Acceptor;
-use crate::config::{CERTS_DIR, Config, ConsoleBind, Source, Store};
-use crate::store::unfinished::{refuse_unfinished_copy, refuse_unfinished_repair};
 
 /// Fails with the message that a startup would give.
 pub fn check(config: &Config) -> Result<(), StartError> {
@@ -19,7 +20,7 @@ pub fn check(config: &Config) -> Result<(), StartError> {
         tls.map_or(Ok(()), |tls| Acceptor::check(name, tls, |store| is_generated(config, store)))
             .map_err(StartError)?;
     }
-    crate::http::console::check_registry(&config.console).map_err(StartError)?;
+    oncelog_http::console::check_registry(&config.console).map_err(StartError)?;
     let mut oauth = config.sasl.oauth.iter().chain(listeners().filter_map(|(_, listener)| listener.oauth.as_ref()));
     oauth.try_for_each(Tokens::check).map_err(unusable_jwks)?;
     declared::check_as_new(config)?;

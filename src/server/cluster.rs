@@ -4,19 +4,20 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_backends::bucket::{self, BucketSettings, Credentials};
+use oncelog_backends::postgres::Database;
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::Objects;
+use oncelog_cluster::{Connect, FORMAT, Limits, Setup, Sizes};
+use oncelog_config::{BucketCredentials, Cluster, Config};
+use oncelog_engine::TopicId;
+use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_runtime::cluster::RealTiming;
+use oncelog_store::disk::Disk;
+use oncelog_store::names::{CACHE, CHUNKS, META, root_file};
+use oncelog_store::os_disk::OsDisk;
+
 use super::StartError;
-use crate::bucket::{self, BucketSettings, Credentials};
-use crate::clock::Clock;
-use crate::config::{BucketCredentials, Cluster, Config};
-use crate::engine::TopicId;
-use crate::engine::log::epochs::topic_id_text;
-use crate::postgres::Database;
-use crate::runtime::cluster::RealTiming;
-use crate::store::cluster::backend::Objects;
-use crate::store::cluster::{Connect, FORMAT, Limits, Setup, Sizes};
-use crate::store::disk::Disk;
-use crate::store::names::{CACHE, CHUNKS, META, root_file};
-use crate::store::os_disk::OsDisk;
 
 const DEFAULT_CACHE_BYTES: u64 = 10 << 30;
 const DEFAULT_JOURNAL_BYTES: u64 = 4 << 30;

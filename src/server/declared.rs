@@ -1,15 +1,16 @@
 //! Creates and updates the topics that the configuration declares, before clients are served.
 
-use super::settings::defaults;
-use super::{StartError, declared_access};
-use crate::config::{Config, DeclaredTopic};
-use crate::engine::Refusal;
-use crate::engine::catalog::{
+use oncelog_config::{Config, DeclaredTopic};
+use oncelog_engine::Refusal;
+use oncelog_engine::catalog::{
     Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
 };
-use crate::runtime::broker::Broker;
-use crate::runtime::cluster::View;
-use crate::runtime::declared::{invalid_topic, topic_spec};
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::cluster::View;
+use oncelog_runtime::declared::{invalid_topic, topic_spec};
+
+use super::settings::defaults;
+use super::{StartError, declared_access};
 
 /// Finds the mistakes that no catalog can make right. A cluster's broker would otherwise meet them only when it takes over,
 /// which in a rolling upgrade is after all brokers have got them.

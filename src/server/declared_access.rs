@@ -1,13 +1,14 @@
 //! Creates development certificates and the declared users and ACLs before clients are served. A change that cannot be
 //! stored is an error, because it may have been meant to revoke access.
 
+use oncelog_auth::{dev_certs, scram};
+use oncelog_config::{Config, DeclaredAcl};
+use oncelog_engine::access::{AclFilter, CredentialChange, Permission, ScramMechanism};
+use oncelog_engine::{Refusal, SortedSet};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::broker::Broker;
+
 use super::StartError;
-use crate::auth::{dev_certs, scram};
-use crate::config::{Config, DeclaredAcl};
-use crate::engine::access::{AclFilter, CredentialChange, Permission, ScramMechanism};
-use crate::engine::{Refusal, SortedSet};
-use crate::runtime::audit::Author;
-use crate::runtime::broker::Broker;
 
 /// How many undeclared users or ACLs the log names.
 const NAMED: usize = 20;

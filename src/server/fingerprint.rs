@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::Now;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::store::disk::Disk;
-use crate::store::journal::{FILES, is_journal_file};
-use crate::store::log::is_partition;
+use oncelog_engine::Now;
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::{FILES, is_journal_file};
+use oncelog_store::log::is_partition;
 
 /// The data directory of this process.
 pub(super) struct ServedDir {

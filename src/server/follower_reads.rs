@@ -4,26 +4,27 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use oncelog_broker::api::{Ctx, Handlers};
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_engine::catalog::Case;
+use oncelog_engine::log::Incarnations;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::broker::{Broker, Identity};
+use oncelog_runtime::cluster::Membership;
+use oncelog_runtime::coordinator::inbox::Inbox;
+use oncelog_runtime::events::Events;
+use oncelog_runtime::group_commit::{CommitStorage, GroupCommit};
+use oncelog_runtime::partitions::Partitions;
+use oncelog_runtime::router::{Router, RouterParts};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::Journal;
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::space::{Space, SpaceLimits};
+
 use super::StartError;
 use super::settings::{defaults, partition_settings};
-use crate::api::{Ctx, Handlers};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::engine::catalog::Case;
-use crate::engine::log::Incarnations;
-use crate::metrics::Metrics;
-use crate::runtime::broker::{Broker, Identity};
-use crate::runtime::cluster::Membership;
-use crate::runtime::coordinator::inbox::Inbox;
-use crate::runtime::events::Events;
-use crate::runtime::group_commit::{CommitStorage, GroupCommit};
-use crate::runtime::partitions::Partitions;
-use crate::runtime::router::{Router, RouterParts};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::journal::Journal;
-use crate::store::os_disk::OsDisk;
-use crate::store::space::{Space, SpaceLimits};
 
 pub(super) fn handlers(
     (config, clock): (&Arc<Config>, &Clock),

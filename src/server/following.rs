@@ -6,21 +6,22 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
+use oncelog_clock::Clock;
+use oncelog_cluster::members::advises_restore;
+use oncelog_cluster::{Follower, Limits, Mirror, Setup, Writer};
+use oncelog_config::Config;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{
+    BucketProbe, Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
+};
+use oncelog_store::StoreError;
+use oncelog_store::disk::read_file;
+use oncelog_store::names::{CACHE, CHUNKS};
+use oncelog_store::os_disk::OsDisk;
+
 use super::leader::run_until_stopped;
 use super::threads::thread;
 use super::{BackEnds, StartError};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{
-    BucketProbe, Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
-};
-use crate::store::StoreError;
-use crate::store::cluster::members::advises_restore;
-use crate::store::cluster::{Follower, Limits, Mirror, Setup, Writer};
-use crate::store::disk::read_file;
-use crate::store::names::{CACHE, CHUNKS};
-use crate::store::os_disk::OsDisk;
 
 /// The file beside the cache's chunks that holds the writer number of its process.
 const WRITER: &str = "writer";

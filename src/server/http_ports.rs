@@ -7,14 +7,15 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use oncelog_auth::tls::Acceptor;
+use oncelog_broker::net::Network;
+use oncelog_config::{Config, Console, ConsoleBind, HostPort, Tls};
+use oncelog_http::admin::{self, Gate, Ops, State};
+use oncelog_http::console;
+use oncelog_metrics::Metrics;
+
 use super::StartError;
 use super::sockets::bind;
-use crate::auth::tls::Acceptor;
-use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
-use crate::http::admin::{self, Gate, Ops, State};
-use crate::http::console;
-use crate::metrics::Metrics;
-use crate::net::Network;
 
 /// A socket that is bound but not listening yet.
 pub(super) struct ConsolePort {

@@ -7,16 +7,17 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use oncelog_cluster::{Pace, Writer};
+use oncelog_config::{Cluster, Config};
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, UPLOADS_AT_ONCE, Upkeep};
+use oncelog_runtime::partitions::Partitions;
+use oncelog_runtime::router::{OnBroken, Router};
+use oncelog_store::StoreError;
+
 use super::StartError;
 use super::following::Member;
 use super::threads::{on_thread, thread};
-use crate::config::{Cluster, Config};
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, UPLOADS_AT_ONCE, Upkeep};
-use crate::runtime::partitions::Partitions;
-use crate::runtime::router::{OnBroken, Router};
-use crate::store::StoreError;
-use crate::store::cluster::{Pace, Writer};
 
 const HEARTBEAT_MS: u64 = 200;
 const TIDY_MS: u64 = 100;

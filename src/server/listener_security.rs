@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_auth::tls::Acceptor;
+use oncelog_auth::{Authenticator, KeyStatus, Tokens};
+use oncelog_broker::net::{Sasl, Security};
+use oncelog_clock::Clock;
+use oncelog_config::{Config, Listener, Mechanism, OAuth};
+use oncelog_engine::access::Access;
+use oncelog_metrics::Metrics;
+
 use super::StartError;
-use crate::auth::tls::Acceptor;
-use crate::auth::{Authenticator, KeyStatus, Tokens};
-use crate::clock::Clock;
-use crate::config::{Config, Listener, Mechanism, OAuth};
-use crate::engine::access::Access;
-use crate::metrics::Metrics;
-use crate::net::{Sasl, Security};
 
 /// Certificates and token keys that have been read.
 pub(super) struct Keys(Vec<OfListener>);

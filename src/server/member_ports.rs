@@ -8,6 +8,19 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
+use oncelog_auth::tls::MemberKey;
+use oncelog_broker::api::service::Service;
+use oncelog_broker::net::tunnel::{Dialer, TunnelPort};
+use oncelog_broker::net::{Following, NetLimits, Network};
+use oncelog_clock::Clock;
+use oncelog_config::{Config, HostPort, ListenerName};
+use oncelog_engine::access::Access;
+use oncelog_http::admin::{self, Gate, Ops, State};
+use oncelog_http::console::Console;
+use oncelog_http::member::MemberPorts;
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
+
 use super::following::Member;
 use super::http_ports::HttpTls;
 use super::listener_security::Keys;
@@ -16,18 +29,6 @@ use super::serving::{Serving, Shared};
 use super::sockets::{self, BoundSockets, ClientSockets};
 use super::wrong_listener::WrongListener;
 use super::{StartError, published_settings};
-use crate::api::service::Service;
-use crate::auth::tls::MemberKey;
-use crate::clock::Clock;
-use crate::config::{Config, HostPort, ListenerName};
-use crate::engine::access::Access;
-use crate::http::admin::{self, Gate, Ops, State};
-use crate::http::console::Console;
-use crate::http::member::MemberPorts;
-use crate::net::tunnel::{Dialer, TunnelPort};
-use crate::net::{Following, NetLimits, Network};
-use crate::runtime::broker::Broker;
-use crate::runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
 
 const TICK: Duration = Duration::from_millis(100);
 const TICKS_PER_SWEEP: u8 = 10;

@@ -9,16 +9,17 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use oncelog_config::Config;
+use oncelog_http::admin::{self, Gate, State};
+use oncelog_metrics::Metrics;
+use oncelog_store::disk::Disk;
+use oncelog_store::meta::{accept_copy, read_cluster_id};
+use oncelog_store::os_disk::OsDisk;
+
 use super::StartError;
 use super::fingerprint::{DirFingerprint, TreeDigest};
 use super::http_ports::http_tls;
 use super::sockets::bind;
-use crate::config::Config;
-use crate::http::admin::{self, Gate, State};
-use crate::metrics::Metrics;
-use crate::store::disk::Disk;
-use crate::store::meta::{accept_copy, read_cluster_id};
-use crate::store::os_disk::OsDisk;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A copy counts as complete after this many polls without a change, which is five seconds.

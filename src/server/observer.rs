@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_broker::api::service::Peer;
+use oncelog_broker::net::{CloseReason, Observer};
+use oncelog_metrics::{AuthenticationResult, Credential, Metrics};
+use oncelog_runtime::cluster::{Lead, Membership};
+use oncelog_runtime::fencing::ConnectedClients;
+use oncelog_wire::Api;
+
 use super::wrong_listener::WrongListener;
-use crate::api::service::Peer;
-use crate::metrics::{AuthenticationResult, Credential, Metrics};
-use crate::net::{CloseReason, Observer};
-use crate::runtime::cluster::{Lead, Membership};
-use crate::runtime::fencing::ConnectedClients;
-use crate::wire::Api;
 
 pub(super) struct ConnectionObserver {
     pub(super) metrics: Arc<Metrics>,

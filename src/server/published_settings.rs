@@ -3,9 +3,9 @@
 
 use ring::digest::{SHA256, digest};
 
-use crate::config::{ClientAuth, Config, Jwks, Listener, Mechanism, OAuth, Tls};
-use crate::engine::{SortedMap, SortedSet};
-use crate::store::cluster::settings::{Login, Settings, Strictness};
+use oncelog_cluster::settings::{Login, Settings, Strictness};
+use oncelog_config::{ClientAuth, Config, Jwks, Listener, Mechanism, OAuth, Tls};
+use oncelog_engine::{SortedMap, SortedSet};
 
 pub(super) fn of(config: &Config) -> Settings {
     let strictness = match (config.acl.enabled, config.acl.allow_everyone_if_no_acl_found) {

@@ -14,14 +14,15 @@ use nix::sys::signal::{SigSet, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
+use oncelog_cluster::{DEPOSED, is_deposed};
+use oncelog_config::OnSyncFailure;
+use oncelog_engine::Now;
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+
 use super::StartError;
 use super::fingerprint::{DirFingerprint, ServedDir};
 use super::program::same_program;
-use crate::config::OnSyncFailure;
-use crate::engine::Now;
-use crate::store::StoreError;
-use crate::store::cluster::{DEPOSED, is_deposed};
-use crate::store::disk::Disk;
 
 /// An internal variable that counts consecutive restarts.
 const COUNT: &str = "_ONCELOG_RESTARTS";

@@ -11,11 +11,12 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument;
 
+use oncelog_config::Config;
+
 use super::serving::log_ports;
 use super::startup::{Progress, open, stage};
 use super::threads::thread;
 use super::{Dependencies, Running, StartError, missing_data, restart};
-use crate::config::Config;
 
 /// Signals within this time count as one, because a terminal and a parent process may both forward the same signal.
 const DEBOUNCE: Duration = Duration::from_secs(1);

@@ -7,19 +7,20 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use oncelog_broker::api::service::Service;
+use oncelog_broker::net::{NetLimits, Network, Security};
+use oncelog_config::{Config, ListenerName};
+use oncelog_http::admin::Ops;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::fencing::ConnectedClients;
+use oncelog_runtime::rounds::Rounds;
+
 use super::StartError;
 use super::http_ports::{self, HttpTls};
 use super::listener_security::Keys;
 use super::observer::ConnectionObserver;
 use super::sockets::{self, OpenPorts};
 use super::wrong_listener::WrongListener;
-use crate::api::service::Service;
-use crate::config::{Config, ListenerName};
-use crate::http::admin::Ops;
-use crate::metrics::Metrics;
-use crate::net::{NetLimits, Network, Security};
-use crate::runtime::fencing::ConnectedClients;
-use crate::runtime::rounds::Rounds;
 
 /// What the ports and the broker both use. A follower has it before there is a broker.
 #[derive(Clone)]
@@ -79,7 +80,7 @@ impl Serving {
         network: &Arc<Network>,
     ) {
         for ((name, listener), security) in listeners.into_iter().zip(security) {
-            self.spawn(|stopping| crate::net::serve(listener, name, security, Arc::clone(network), stopping));
+            self.spawn(|stopping| oncelog_broker::net::serve(listener, name, security, Arc::clone(network), stopping));
         }
     }
 

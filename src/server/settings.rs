@@ -3,23 +3,23 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::config::{Config, Storage};
-use crate::engine::PartitionId;
-use crate::engine::catalog::{Case, Catalog, Defaults, Replication, Topic};
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::coordinator::{CoordinatorLimits, Portions};
-use crate::engine::log::segments::jittered_segment_ms;
-use crate::engine::log::segments::partition_dir;
-use crate::engine::log::{Incarnations, Retention, SegmentSettings};
-use crate::runtime::events::Events;
-use crate::runtime::group_commit::GroupCommit;
-use crate::runtime::messages::{CatalogUpdate, PartitionConfig};
-use crate::runtime::partition::load::PartitionSource;
-use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
-use crate::runtime::partitions::Partitions;
-use crate::store::disk::Disk;
-use crate::store::space::{Space, SpaceLimits};
-use crate::store::this_boot::ThisBoot;
+use oncelog_config::{Config, Storage};
+use oncelog_engine::PartitionId;
+use oncelog_engine::catalog::{Case, Catalog, Defaults, Replication, Topic};
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::coordinator::{CoordinatorLimits, Portions};
+use oncelog_engine::log::segments::jittered_segment_ms;
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
+use oncelog_runtime::events::Events;
+use oncelog_runtime::group_commit::GroupCommit;
+use oncelog_runtime::messages::{CatalogUpdate, PartitionConfig};
+use oncelog_runtime::partition::load::PartitionSource;
+use oncelog_runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
+use oncelog_runtime::partitions::Partitions;
+use oncelog_store::disk::Disk;
+use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::this_boot::ThisBoot;
 
 pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {

@@ -14,10 +14,11 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
+use oncelog_runtime::messages::CoordinatorMessage;
+use oncelog_runtime::retention::SweepMessage;
+
 use super::leader::Leader;
 use super::{Running, StartError, Threads};
-use crate::runtime::messages::CoordinatorMessage;
-use crate::runtime::retention::SweepMessage;
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -6,10 +6,11 @@ use procfs::net::{TcpState, tcp, tcp6};
 use procfs::process::{FDTarget, all_processes};
 use tokio::net::{TcpListener, TcpSocket};
 
+use oncelog_config::{Config, HostPort, ListenerName};
+use oncelog_store::dir_lock::Process;
+
 use super::StartError;
 use super::http_ports::ConsolePort;
-use crate::config::{Config, HostPort, ListenerName};
-use crate::store::dir_lock::Process;
 
 /// The sockets of the broker, bound but not listening yet.
 pub(super) struct BoundSockets {

@@ -8,23 +8,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_runtime::compaction::cleaner::Cleaner;
+use oncelog_runtime::coordinator::Coordinator;
+use oncelog_runtime::damage::watcher::DamageWatcher;
+use oncelog_runtime::disk_space::SpaceMonitor;
+use oncelog_runtime::messages::CoordinatorMessage;
+use oncelog_runtime::partitions::Pool;
+use oncelog_runtime::retention::{self, SweepMessage};
+use oncelog_runtime::rounds;
+use oncelog_runtime::router::Router;
+use oncelog_runtime::scrubber::Scrubber;
+use oncelog_runtime::sleeper::Sleeper;
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::space::Space;
+
 use super::{StartError, Threads};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::runtime::compaction::cleaner::Cleaner;
-use crate::runtime::coordinator::Coordinator;
-use crate::runtime::damage::watcher::DamageWatcher;
-use crate::runtime::disk_space::SpaceMonitor;
-use crate::runtime::messages::CoordinatorMessage;
-use crate::runtime::partitions::Pool;
-use crate::runtime::retention::{self, SweepMessage};
-use crate::runtime::rounds;
-use crate::runtime::router::Router;
-use crate::runtime::scrubber::Scrubber;
-use crate::runtime::sleeper::Sleeper;
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::space::Space;
 
 /// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
 /// from this many concurrent flushes.

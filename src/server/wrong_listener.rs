@@ -4,8 +4,8 @@ use std::fs::read_to_string;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::config::{Config, HostPort, ListenerName};
-use crate::metrics::Metrics;
+use oncelog_config::{Config, HostPort, ListenerName};
+use oncelog_metrics::Metrics;
 
 /// Where Linux lists the routes of IPv4.
 const ROUTES: &str = "/proc/net/route";

@@ -4,7 +4,7 @@
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
-use crate::store::disk::File;
+use crate::disk::File;
 
 const CHUNK_BYTES: usize = 1 << 20;
 

@@ -7,10 +7,11 @@ use std::fmt::Write;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, ReplaceError, read_file, replace_file};
-use crate::store::names::{DAMAGE_DIR, DAMAGE_FILE};
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+
+use crate::StoreError;
+use crate::disk::{Disk, ReplaceError, read_file, replace_file};
+use crate::names::{DAMAGE_DIR, DAMAGE_FILE};
 
 /// Further notes are not stored.
 const MAX_NOTES: usize = 20_000;
@@ -161,7 +162,7 @@ fn from_line(line: &str) -> Option<(PartitionId, DamageNote)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::mem_disk::MemDisk;
+    use crate::mem_disk::MemDisk;
 
     fn note(kind: ReadKind, why: &str) -> DamageNote {
         DamageNote { read: ReadAt { from: 7, kind }, why: why.to_owned() }

@@ -8,7 +8,7 @@ use std::path::Path;
 use rustix::fs::FlockOperation;
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 
-use crate::store::names::LOCK as NAME;
+use crate::names::LOCK as NAME;
 
 /// Command lines in messages are truncated to this length.
 const COMMAND_CHARS: usize = 80;

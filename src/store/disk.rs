@@ -1,7 +1,7 @@
 //! The file system interface of the store. Tests and the simulator replace it with a simulated disk.
 //!
 //! Paths are relative to the data directory. Methods return the system's errors. The caller converts them to a
-//! [`StoreError`](crate::store::StoreError), because the meaning depends on whether it wrote, flushed or read.
+//! [`StoreError`](crate::StoreError), because the meaning depends on whether it wrote, flushed or read.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_engine::known_bugs::{Bug, is_in};
+
 use super::Sizes;
-use crate::known_bugs::{Bug, is_in};
 
 /// What a large append still needs in order to be durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

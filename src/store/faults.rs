@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use crate::store::Sizes;
-use crate::store::disk::{Disk, File};
+use crate::Sizes;
+use crate::disk::{Disk, File};
 
 /// A kind of disk operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -34,9 +34,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::store::Sizes;
-use crate::store::disk::{Disk, File, SyncAll};
-use crate::store::faults::{DiskFaults, Operation};
+use crate::Sizes;
+use crate::disk::{Disk, File, SyncAll};
+use crate::faults::{DiskFaults, Operation};
 use file::FileNode;
 use power::Choice;
 pub use power::Power;
@@ -76,7 +76,7 @@ impl MemDisk {
         Self { sizes: Some(sizes), ..Self::default() }
     }
 
-    /// The injected faults. Unlike on a [`FaultyDisk`](crate::store::faults::FaultyDisk), a failed flush behaves as
+    /// The injected faults. Unlike on a [`FaultyDisk`](crate::faults::FaultyDisk), a failed flush behaves as
     /// measured on Linux. The pages count as clean and read back as written, and a later flush succeeds. They are lost
     /// at the next power cut or cache eviction.
     pub fn faults(&self) -> &DiskFaults {

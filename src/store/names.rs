@@ -3,9 +3,10 @@
 //! A new file needs a row in [`IN_ROOT`] or [`IN_PARTITION`]. Otherwise `oncelog restore --replace` takes it for
 //! someone else's and refuses the directory, and `oncelog backup` leaves it out.
 
-use crate::engine::log::segments::parse_file_name;
-use crate::store::disk::TEMPORARY_SUFFIX;
-use crate::store::journal::{is_journal_file, is_kept_file};
+use oncelog_engine::log::segments::parse_file_name;
+
+use crate::disk::TEMPORARY_SUFFIX;
+use crate::journal::{is_journal_file, is_kept_file};
 
 pub const META: &str = "meta.db";
 pub const META_WAL: &str = "meta.db-wal";
@@ -156,10 +157,11 @@ fn is_cleaned(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::log::segments::partition_dir;
+
     use super::InBackup::{Absent, ByRule, Whole};
     use super::*;
-    use crate::engine::log::segments::partition_dir;
-    use crate::store::journal::FILES;
+    use crate::journal::FILES;
 
     /// A topic can have any name that ends in a number, so a new file must not.
     #[test]

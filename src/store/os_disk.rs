@@ -10,7 +10,7 @@ use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use vm_memory::{FileOffset, MmapRegion, VolatileMemory};
 
-use crate::store::disk::{Disk, File, SyncAll, write_and_sync};
+use crate::disk::{Disk, File, SyncAll, write_and_sync};
 
 /// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;

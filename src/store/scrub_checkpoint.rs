@@ -5,10 +5,11 @@
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, read_file};
-use crate::store::names::SCRUB_FILE;
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+
+use crate::StoreError;
+use crate::disk::{Disk, read_file};
+use crate::names::SCRUB_FILE;
 
 /// Damage in further partitions is found again only by the next pass.
 const MAX_DAMAGED: usize = 1_000;
@@ -68,7 +69,7 @@ impl ScrubCheckpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::mem_disk::MemDisk;
+    use crate::mem_disk::MemDisk;
 
     #[test]
     fn a_changed_or_torn_file_is_not_used() {

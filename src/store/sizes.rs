@@ -1,6 +1,6 @@
 //! The sizes at which the store changes its course.
 
-/// A [`Disk`](crate::store::disk::Disk) says which sizes suit it. A real one always has [`Sizes::REAL`]. A simulated one
+/// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one always has [`Sizes::REAL`]. A simulated one
 /// can be given small sizes, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {

@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::store::StoreError;
-use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::names::RESERVE;
+use crate::StoreError;
+use crate::disk::{Disk, TEMPORARY_SUFFIX};
+use crate::names::RESERVE;
 
 /// The default low threshold is the disk's size divided by this.
 const LOW_DIVISOR: u64 = 20;

@@ -11,11 +11,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::engine::log::scan::Tail;
-use crate::engine::{PartitionId, SortedSet};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, File, read_file};
-use crate::store::names::THIS_BOOT;
+use oncelog_engine::log::scan::Tail;
+use oncelog_engine::{PartitionId, SortedSet};
+
+use crate::StoreError;
+use crate::disk::{Disk, File, read_file};
+use crate::names::THIS_BOOT;
 
 /// A record is a number and its checksum. Two have a fixed place, and each later one names a recovered log.
 const RECORD_BYTES: usize = 12;

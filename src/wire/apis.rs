@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::engine::partition::TxnProtocol;
+use oncelog_engine::partition::TxnProtocol;
 
 /// Whether a request can be pipelined with others on its connection (V-131, V-133).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,8 +2,9 @@
 
 use kafka_protocol::ResponseError;
 
+use oncelog_engine::refusal::Refusal;
+
 use super::apis::Api;
-use crate::engine::refusal::Refusal;
 
 pub const NONE: i16 = 0;
 

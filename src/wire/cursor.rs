@@ -1,6 +1,6 @@
 //! Adds the varints, lengths and tagged fields of Kafka's protocol to the byte reader, and says why a request is invalid.
 
-use crate::engine::fields::Reader;
+use oncelog_engine::fields::Reader;
 
 /// Why bytes are not a valid request (V-105, V-106).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

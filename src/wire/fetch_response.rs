@@ -2,8 +2,9 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use oncelog_engine::{Offset, TopicKey};
+
 use super::Api;
-use crate::engine::{Offset, TopicKey};
 
 /// Records up to this size are copied, because that is cheaper than a separate piece.
 const INLINE_BYTES: usize = 512;

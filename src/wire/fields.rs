@@ -2,10 +2,11 @@
 //!
 //! The codec builds a tree of owned values for each message, which costs several times as much.
 
+use oncelog_engine::Producer;
+
 use super::Api;
 use super::cursor::{Cursor, Malformed, Width};
 use super::guard::MAX_UNKNOWN_TAGS;
-use crate::engine::Producer;
 
 /// The responses of a usual transaction fit into this, so their buffers need not grow.
 pub const USUAL_RESPONSE_BYTES: usize = 256;

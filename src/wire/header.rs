@@ -1,9 +1,10 @@
 //! Request and response headers (V-102, V-103).
 
+use oncelog_engine::refusal::Refusal;
+
 use super::apis::Api;
 use super::codes;
 use super::cursor::{Cursor, Malformed, Width};
-use crate::engine::refusal::Refusal;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@ use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-use crate::engine::{Refusal, SortedMap};
+use oncelog_engine::{Refusal, SortedMap};
 
 /// The largest metric or resource. Kafka's clients write about a hundred bytes for each.
 const MAX_MESSAGE_BYTES: usize = 32 << 10;

@@ -4,9 +4,10 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use uuid::Uuid;
 
+use oncelog_engine::Offset;
+
 use super::fields::{FieldReader, FieldWriter};
 use super::{Api, Malformed};
-use crate::engine::Offset;
 
 pub struct ProduceRequest<'a> {
     body: &'a Bytes,

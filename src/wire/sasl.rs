@@ -6,8 +6,9 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
+use oncelog_engine::Refusal;
+
 use super::codes;
-use crate::engine::Refusal;
 
 /// Decodes the mechanism of a SaslHandshake request, truncated for the log.
 pub fn mechanism(version: i16, mut body: Bytes) -> Option<String> {

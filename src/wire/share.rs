@@ -3,11 +3,12 @@
 
 use bytes::{BufMut, Bytes};
 
+use oncelog_engine::group::share::{AckBatch, Acquired};
+use oncelog_engine::{Offset, Refusal, TopicId};
+
 use super::cursor::{Cursor, Malformed, Width};
 use super::fetch_response::Writer;
 use super::{Api, codes};
-use crate::engine::group::share::{AckBatch, Acquired};
-use crate::engine::{Offset, Refusal, TopicId};
 
 /// A ShareFetch or ShareAcknowledge request. A null id reads as empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -2,8 +2,9 @@
 
 use bytes::{BufMut, Bytes};
 
+use oncelog_engine::TopicId;
+
 use super::fetch_response::Writer;
-use crate::engine::TopicId;
 
 /// Each topic has the index and the error code of its partitions.
 pub fn write_staged_offsets(topics: Vec<(TopicId, Vec<(i32, i16)>)>) -> Vec<Bytes> {

@@ -2,9 +2,10 @@
 
 use smallvec::SmallVec;
 
+use oncelog_engine::{Outcome, Producer};
+
 use super::fields::{FieldReader, FieldWriter};
 use super::{Api, Malformed};
-use crate::engine::{Outcome, Producer};
 
 type EncodedIndex = [u8; 4];
 

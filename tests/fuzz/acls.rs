@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use oncelog::engine::access::Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
-use oncelog::engine::access::{
+use oncelog_engine::access::Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
+use oncelog_engine::access::{
     Access, Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, Permissions, Policy, Principal,
     ResourceType,
 };

@@ -1,11 +1,11 @@
 //! Record batches: checking, decompression, recompression, and what the console and traces read of them.
 
-use oncelog::engine::batch::check::{self, Keys, Rules, TimestampType};
-use oncelog::engine::batch::contents::Contents;
-use oncelog::engine::batch::headers::{Search, header_values};
-use oncelog::engine::batch::recompress::{CompressionType, Recompressed, recompress};
-use oncelog::engine::batch::samples::Entry;
-use oncelog::engine::batch::{CodecBudget, HEADER_BYTES, Header, marker, samples};
+use oncelog_engine::batch::check::{self, Keys, Rules, TimestampType};
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::headers::{Search, header_values};
+use oncelog_engine::batch::recompress::{CompressionType, Recompressed, recompress};
+use oncelog_engine::batch::samples::Entry;
+use oncelog_engine::batch::{CodecBudget, HEADER_BYTES, Header, marker, samples};
 
 use crate::{Choices, Seeds};
 

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use oncelog::config::{Config, ConfigError, Environment, Flags};
+use oncelog_config::{Config, ConfigError, Environment, Flags};
 
 use crate::Seeds;
 

@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use kafka_protocol::messages::{self, ProduceRequest};
 use kafka_protocol::protocol::{Decodable, Message, Request};
-use oncelog::api::service::Incoming;
-use oncelog::wire::Malformed;
-use oncelog::wire::frame::{self, FrameKind, FrameLimits};
-use oncelog::wire::share::ShareRequest;
-use oncelog::wire::skim::Skim;
-use oncelog::wire::transactions::{AddPartitions, EndTxn};
-use oncelog::wire::{Api, guard, header};
+use oncelog_broker::api::service::Incoming;
+use oncelog_wire::Malformed;
+use oncelog_wire::frame::{self, FrameKind, FrameLimits};
+use oncelog_wire::share::ShareRequest;
+use oncelog_wire::skim::Skim;
+use oncelog_wire::transactions::{AddPartitions, EndTxn};
+use oncelog_wire::{Api, guard, header};
 
 use crate::Seeds;
 pub(crate) use generated::sample;
@@ -48,7 +48,7 @@ pub(crate) fn check(input: &[u8]) {
 
 fn read_in_place(api: Api, version: i16, body: &Bytes) -> Option<Result<(), Malformed>> {
     match (api, version) {
-        (Api::Produce, _) => Some(oncelog::wire::produce::ProduceRequest::read(version, body).map(drop)),
+        (Api::Produce, _) => Some(oncelog_wire::produce::ProduceRequest::read(version, body).map(drop)),
         (Api::AddPartitionsToTxn, ..=3) => Some(AddPartitions::read(version, body).map(drop)),
         (Api::EndTxn, _) => Some(EndTxn::read(version, body).map(drop)),
         _ => None,
@@ -160,7 +160,7 @@ pub(crate) fn head(api: Api, version: i16) -> Vec<u8> {
 
 mod generated {
     use bytes::BufMut;
-    use oncelog::wire::guard::shapes::{self, Kind, Shape};
+    use oncelog_wire::guard::shapes::{self, Kind, Shape};
 
     use super::{Api, head, request};
 

@@ -4,16 +4,16 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use oncelog::engine::batch::{AssignedBatch, Header};
-use oncelog::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use oncelog::engine::{PartitionId, TopicId};
-use oncelog::store::StoreError;
-use oncelog::store::disk::Disk;
-use oncelog::store::journal::{self, BLOCK_BYTES, FILES, OpenedJournal};
-use oncelog::store::log::Log;
-use oncelog::store::mem_disk::{MemDisk, PowerCut};
-use oncelog::store::meta::{CoordinatorStore, Meta};
-use oncelog::store::space::{Space, SpaceLimits};
+use oncelog_engine::batch::{AssignedBatch, Header};
+use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::{PartitionId, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::{self, BLOCK_BYTES, FILES, OpenedJournal};
+use oncelog_store::log::Log;
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::meta::{CoordinatorStore, Meta};
+use oncelog_store::space::{Space, SpaceLimits};
 
 use crate::meta::{every_row, open, state};
 use crate::segments::{DIR, SETTINGS, batch};

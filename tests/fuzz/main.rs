@@ -69,7 +69,7 @@ fn main() {
 
 /// Panics end the process as they do the broker's, so one that is contained is no finding.
 fn set_up() {
-    oncelog::panics::end_process_on_panic();
+    oncelog_payload::panics::end_process_on_panic();
     let Some(dir) = env::var_os("FUZZ_SEEDS") else { return };
     for (number, seed) in (CHOSEN.seeds)().iter().enumerate() {
         fs::write(Path::new(&dir).join(format!("seed-{number}")), seed).unwrap();

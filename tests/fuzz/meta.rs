@@ -4,19 +4,19 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use oncelog::engine::catalog::{Topic, TopicSettings};
-use oncelog::engine::coordinator::CoordinatorState;
-use oncelog::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
-use oncelog::engine::coordinator::offsets::StoredOffset;
-use oncelog::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use oncelog::engine::group::{self, GroupConfig};
-use oncelog::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
-use oncelog::engine::{MemberClaim, Now, Outcome, PartitionId, Producer, TopicId};
-use oncelog::store::StoreError;
-use oncelog::store::disk::Disk;
-use oncelog::store::meta::{CoordinatorStore, Meta};
-use oncelog::store::os_disk::OsDisk;
+use oncelog_engine::catalog::{Topic, TopicSettings};
+use oncelog_engine::coordinator::CoordinatorState;
+use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
+use oncelog_engine::coordinator::offsets::StoredOffset;
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::group::{self, GroupConfig};
+use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::{MemberClaim, Now, Outcome, PartitionId, Producer, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::meta::{CoordinatorStore, Meta};
+use oncelog_store::os_disk::OsDisk;
 use rusqlite::Connection;
 
 use crate::{Choices, Seeds, random_choices};
@@ -101,7 +101,7 @@ fn check_row(table: &str, body: &[u8]) {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 9,
-        tuning: oncelog::engine::group::GroupTuning::DEFAULT,
+        tuning: oncelog_engine::group::GroupTuning::DEFAULT,
     };
     std::hint::black_box(CoordinatorState::load(loaded, &groups, NOW));
 }

@@ -1,7 +1,7 @@
 //! The subjects of certificates, and the rules that map them to user names.
 
-use oncelog::auth::certificate;
-use oncelog::auth::rules::MappingRules;
+use oncelog_auth::certificate;
+use oncelog_auth::rules::MappingRules;
 
 use crate::{Choices, Seeds};
 

@@ -15,12 +15,12 @@ use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CreateTopicsRequest, InitProducerIdRequest, JoinGroupRequest,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
-use oncelog::api::service::{Handled, Incoming, Peer, Service};
-use oncelog::api::{Ctx, Handlers};
-use oncelog::config::{Config, Environment, Flags, ListenerName};
-use oncelog::engine::access::Principal;
-use oncelog::server::{Dependencies, Running, start};
-use oncelog::wire::Api;
+use oncelog_broker::api::service::{Handled, Incoming, Peer, Service};
+use oncelog_broker::api::{Ctx, Handlers};
+use oncelog_config::{Config, Environment, Flags, ListenerName};
+use oncelog_engine::access::Principal;
+use oncelog_server::{Dependencies, Running, start};
+use oncelog_wire::Api;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{Seeds, frames};

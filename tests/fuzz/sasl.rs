@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use oncelog::auth::oauth::{self, ExpectedClaims, KeySet};
-use oncelog::auth::{plain, scram, sha256};
-use oncelog::engine::access::ScramMechanism::Sha256;
+use oncelog_auth::oauth::{self, ExpectedClaims, KeySet};
+use oncelog_auth::{plain, scram, sha256};
+use oncelog_engine::access::ScramMechanism::Sha256;
 use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};

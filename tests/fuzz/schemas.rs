@@ -4,7 +4,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use oncelog::payload::{Meaning, decode_with};
+use oncelog_payload::{Meaning, decode_with};
 use prost::Message;
 
 use crate::Seeds;

@@ -4,15 +4,15 @@ use std::hint::black_box;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog::engine::batch::marker::{self, Marker};
-use oncelog::engine::batch::{CodecBudget, Header, samples};
-use oncelog::engine::log::{Incarnations, SegmentSettings};
-use oncelog::engine::partition::{Aborted, Partition};
-use oncelog::engine::{Now, Outcome, Producer, TopicId};
-use oncelog::store::StoreError;
-use oncelog::store::disk::Disk;
-use oncelog::store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
-use oncelog::store::mem_disk::{MemDisk, PowerCut};
+use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::batch::{CodecBudget, Header, samples};
+use oncelog_engine::log::{Incarnations, SegmentSettings};
+use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::{Now, Outcome, Producer, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 use crate::batches::payload;
 use crate::{Choices, Seeds, random_choices};

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::net::SocketAddr;
 use std::process::Stdio;
 
-use oncelog::engine::catalog::{ChangeConfigs, ResourceKind};
+use oncelog_engine::catalog::{ChangeConfigs, ResourceKind};
 use oncelog_test_support::child::free_port;
 
 use crate::backup::said;

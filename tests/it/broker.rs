@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use oncelog::config::{Config, ConsoleBind, HostPort, ListenerName};
-use oncelog::server::{Dependencies, Running, start};
-use oncelog::store::disk::Disk;
-use oncelog::store::log::is_partition;
-use oncelog::store::names::{partition_file, root_file};
-use oncelog::store::os_disk::OsDisk;
+use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
+use oncelog_server::{Dependencies, Running, start};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::is_partition;
+use oncelog_store::names::{partition_file, root_file};
+use oncelog_store::os_disk::OsDisk;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -66,7 +66,7 @@ impl TestBroker {
             // Some tests start their only broker again without ACLs.
             config.cluster.relax_acls = true;
             if cluster::spreads_reads() {
-                config.cluster.reads = oncelog::config::Reads::Spread;
+                config.cluster.reads = oncelog_config::Reads::Spread;
             }
         }
         change(&mut config);

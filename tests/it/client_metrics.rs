@@ -1,7 +1,7 @@
 //! Client metrics (KIP-714) on the wire and on the admin port.
 
 use kafka_protocol::messages::{ApiVersionsRequest, GetTelemetrySubscriptionsRequest, PushTelemetryRequest};
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value::AsDouble;
 use opentelemetry_proto::tonic::metrics::v1::{

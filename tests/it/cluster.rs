@@ -7,13 +7,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
-use oncelog::clock::Clock;
-use oncelog::config::Config;
-use oncelog::engine::Now;
-use oncelog::server::{BackEnds, Dependencies, start};
-use oncelog::store::cluster::backend::Objects;
-use oncelog::store::cluster::memory::{MemJournal, MemObjects};
-use oncelog::store::cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, Timing, restore};
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::Objects;
+use oncelog_cluster::memory::{MemJournal, MemObjects};
+use oncelog_cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, Timing, restore};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_server::{BackEnds, Dependencies, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use tempfile::TempDir;
 
@@ -204,7 +204,7 @@ fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
     enable(&mut config);
     // Only a resignation can end this lease within the test.
     (config.cluster.lease_ms, config.admin.bind.port) = (3_600_000, admin);
-    config.listeners.open(oncelog::config::ListenerName::External).bind.port = port;
+    config.listeners.open(oncelog_config::ListenerName::External).bind.port = port;
     let dependencies = Dependencies { back_ends: Some(first.back_ends.connect()), ..Dependencies::real(&config) };
     let second = runtime.spawn(start(config, dependencies));
     let admin = format!("127.0.0.1:{admin}");

@@ -4,15 +4,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog::clock::Clock;
-use oncelog::config::Config;
-use oncelog::store::StoreError;
-use oncelog::store::cluster::backend::{Listed, Objects, Position, Row, SharedJournal, Unavailable};
-use oncelog::store::cluster::memory::{BucketFault, MemJournal, MemObjects};
-use oncelog::store::cluster::{
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::{Listed, Objects, Position, Row, SharedJournal, Unavailable};
+use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
+use oncelog_cluster::{
     Bucket, Checkpoint, Fenced, Follower, Preview, RescueUse, RestoreRequest, Restored, Setup, leave, preview, restore,
     restore_into,
 };
+use oncelog_config::Config;
+use oncelog_store::StoreError;
 use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 

@@ -10,8 +10,8 @@ use kafka_protocol::messages::{
     incremental_alter_configs_request,
 };
 
-use oncelog::clock::Clock;
-use oncelog::config::{Config, Environment, Flags};
+use oncelog_clock::Clock;
+use oncelog_config::{Config, Environment, Flags};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;

@@ -4,7 +4,7 @@ use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 use serde_json::json;
 
 use crate::broker::TestBroker;
@@ -169,7 +169,7 @@ fn a_pattern_matches_only_what_the_member_may_describe() {
 fn the_brokers_settings_limit_assignors_members_and_migration() {
     let broker = TestBroker::with(|config| {
         (config.groups.consumer_assignors, config.groups.consumer_max_size) = (vec!["range".to_owned()], Some(1));
-        config.groups.consumer_migration_policy = oncelog::config::MigrationPolicy::Disabled;
+        config.groups.consumer_migration_policy = oncelog_config::MigrationPolicy::Disabled;
     });
     let mut client = broker.connect();
     client.create_topic("t", 1);

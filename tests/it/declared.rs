@@ -1,8 +1,8 @@
 //! Topics that the configuration declares.
 
-use oncelog::config::DeclaredTopic;
-use oncelog::engine::SortedMap;
-use oncelog::server::{Dependencies, start};
+use oncelog_config::DeclaredTopic;
+use oncelog_engine::SortedMap;
+use oncelog_server::{Dependencies, start};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;

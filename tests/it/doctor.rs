@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
-use oncelog::config::ListenerName;
+use oncelog_config::ListenerName;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use kafka_protocol::messages::FindCoordinatorRequest;
-use oncelog::clock::Clock;
-use oncelog::config::DeclaredTopic;
-use oncelog::engine::SortedMap;
+use oncelog_clock::Clock;
+use oncelog_config::DeclaredTopic;
+use oncelog_engine::SortedMap;
 use serde_json::Value;
 
 use crate::broker::TestBroker;

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;

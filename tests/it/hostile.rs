@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BufMut};
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::protocol::Decodable;
-use oncelog::wire::Api;
+use oncelog_wire::Api;
 
 use crate::bad_batches::bombs;
 use crate::broker::TestBroker;

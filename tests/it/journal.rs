@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use oncelog::store::Sizes;
-use oncelog::store::journal::{FILES, is_kept_file};
+use oncelog_store::Sizes;
+use oncelog_store::journal::{FILES, is_kept_file};
 
 use crate::process::child::{Server, eventually, run};
 use crate::process::{oncelog, serve};

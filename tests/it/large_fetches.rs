@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
-use oncelog::api::{Ctx, Handlers};
-use oncelog::clock::Clock;
-use oncelog::config::ListenerName;
-use oncelog::net::{NetLimits, Network, NoopObserver, Security};
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_broker::api::{Ctx, Handlers};
+use oncelog_broker::net::{NetLimits, Network, NoopObserver, Security};
+use oncelog_clock::Clock;
+use oncelog_config::ListenerName;
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
@@ -142,7 +142,7 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
 #[test]
 fn every_kind_of_listener_sends_the_same_and_outlives_clients_that_leave() {
     let dir = tempfile::tempdir().unwrap();
-    oncelog::auth::dev_certs::ensure(dir.path(), &[]).unwrap();
+    oncelog_auth::dev_certs::ensure(dir.path(), &[]).unwrap();
     let certs = dir.path().join("certs");
     let cert = format!("tls.cert_file={}", certs.join("server.crt").display());
     let key = format!("tls.key_file={}", certs.join("server.key").display());
@@ -343,7 +343,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let mut client = Client::connect(listener.local_addr().unwrap());
     let (_stop, stopping) = tokio::sync::watch::channel(false);
-    runtime.spawn(oncelog::net::serve(listener, ListenerName::External, Security::default(), edge, stopping));
+    runtime.spawn(oncelog_broker::net::serve(listener, ListenerName::External, Security::default(), edge, stopping));
     begin(&broker, &mut client);
     assert_eq!(broker.connect().delete_topic("t"), 0);
     await_held(&broker, 0);
@@ -352,7 +352,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 
 #[test]
 fn beyond_256_transfers_records_are_copied() {
-    use oncelog::runtime::log_reads::{ReadRange, Selected};
+    use oncelog_runtime::log_reads::{ReadRange, Selected};
 
     let (test, _faults) = with_faults();
     let size = fill(&mut test.connect(), 1);

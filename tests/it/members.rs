@@ -15,17 +15,17 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, FetchRequest, FindCoordinatorRequest,
     ListGroupsRequest, MetadataRequest, MetadataResponse, ShareFetchRequest, share_fetch_request,
 };
-use oncelog::auth::tls::MemberKey;
-use oncelog::auth::{plain, scram};
-use oncelog::clock::Clock;
-use oncelog::config::{
+use oncelog_auth::tls::MemberKey;
+use oncelog_auth::{plain, scram};
+use oncelog_clock::Clock;
+use oncelog_cluster::memory::{JournalFault, MemJournal};
+use oncelog_config::{
     AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, Secret,
 };
-use oncelog::engine::access::{CredentialChange, ScramMechanism};
-use oncelog::runtime::audit::Author;
-use oncelog::runtime::cluster::{Contact, Description, Standing};
-use oncelog::server::{BackEnds, Dependencies, Running, StartError, start};
-use oncelog::store::cluster::memory::{JournalFault, MemJournal};
+use oncelog_engine::access::{CredentialChange, ScramMechanism};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::cluster::{Contact, Description, Standing};
+use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -7,8 +7,8 @@ mod caseless;
 use std::fs;
 use std::sync::Arc;
 
-use oncelog::config::Durability::{Relaxed, Strict};
-use oncelog::server::Dependencies;
+use oncelog_config::Durability::{Relaxed, Strict};
+use oncelog_server::Dependencies;
 
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, run};

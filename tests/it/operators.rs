@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::Arc;
 
-use oncelog::clock::Clock;
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_clock::Clock;
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use serde_json::Value;
 
 use crate::broker::TestBroker;
@@ -223,7 +223,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     let (clock, faults) = (Clock::manual(STARTED_MS), DiskFaults::default());
     let on = |clock: &Clock| {
         let (hand, own) = (clock.clone(), faults.clone());
-        move |parts: &mut oncelog::server::Dependencies| {
+        move |parts: &mut oncelog_server::Dependencies| {
             parts.clock = hand;
             parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
         }

@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     AlterClientQuotasRequest, DescribeClientQuotasRequest, FetchRequest, FetchResponse, ProduceRequest,
 };
 use kafka_protocol::protocol::Encodable;
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;

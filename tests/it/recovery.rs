@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 
-use oncelog::store::names::THIS_BOOT;
+use oncelog_store::names::THIS_BOOT;
 
 use crate::broker::TestBroker;
 use crate::commands::told;

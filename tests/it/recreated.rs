@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::OffsetForLeaderEpochRequest;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::raw::batch::Batch;
 use crate::raw::data::{Fetched, Isolation, fetch_request};

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog::store::faults::{DiskFaults, FaultyDisk, Operation};
-use oncelog::store::names::{partition_file, root_file};
+use oncelog_store::faults::{DiskFaults, FaultyDisk, Operation};
+use oncelog_store::names::{partition_file, root_file};
 
 use crate::backup::{refused, said, text, well};
 use crate::broker::TestBroker;
@@ -232,11 +232,11 @@ fn a_damaged_source_fails_the_backup_and_a_damaged_backup_replaces_nothing() {
 fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
     let faults = DiskFaults::default();
     faults.start_recording();
-    let watch = |parts: &mut oncelog::server::Dependencies| {
+    let watch = |parts: &mut oncelog_server::Dependencies| {
         let faults = faults.clone();
         parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)));
     };
-    let eager = |config: &mut oncelog::config::Config| {
+    let eager = |config: &mut oncelog_config::Config| {
         (config.topics.compaction_check_interval_ms, config.storage.reserve_bytes) = (5, 4096);
     };
     let mut broker = TestBroker::on(eager, watch);

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
-use oncelog::store::cluster::{RestoreRequest, restore};
+use oncelog_cluster::{RestoreRequest, restore};
 use tempfile::TempDir;
 
 use crate::backup::{refused, text, well};

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, page, series};

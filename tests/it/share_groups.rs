@@ -11,7 +11,7 @@ use kafka_protocol::messages::share_fetch_request::{AcknowledgementBatch, FetchP
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest,
 };
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 use serde_json::json;
 use uuid::Uuid;
 

@@ -1,8 +1,8 @@
 //! Whole SASL exchanges for the raw client.
 
 use kafka_protocol::messages::SaslAuthenticateResponse;
-use oncelog::auth::{oauth, plain, scram};
-use oncelog::engine::access::ScramMechanism;
+use oncelog_auth::{oauth, plain, scram};
+use oncelog_engine::access::ScramMechanism;
 
 use crate::raw::Client;
 

@@ -17,10 +17,10 @@ mod timeouts;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use oncelog::clock::Clock;
-use oncelog::config::Config;
-use oncelog::server::Dependencies;
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_server::Dependencies;
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use oncelog::bucket::{BucketSettings, Credentials};
-use oncelog::store::cluster::backend::Objects;
+use oncelog_backends::bucket::{BucketSettings, Credentials};
+use oncelog_cluster::backend::Objects;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 
 use super::node::{FOLLOWS, Node};
@@ -164,7 +164,7 @@ impl Cluster<'_> {
         let env = &|name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone());
         let settings =
             BucketSettings { url: &url, endpoint: Some(&endpoint), region: None, credentials: Credentials::Keys, env };
-        oncelog::bucket::open(&settings).unwrap()
+        oncelog_backends::bucket::open(&settings).unwrap()
     }
 }
 

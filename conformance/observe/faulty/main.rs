@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lexopt::{Arg, Parser, ValueExt};
-use oncelog::config::{Config, Environment, Flags};
-use oncelog::server::{self, Dependencies};
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
-use oncelog::telemetry;
+use oncelog_broker::telemetry;
+use oncelog_config::{Config, Environment, Flags};
+use oncelog_server::Dependencies;
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 /// The polling interval for the switch file.
 const LOOK: Duration = Duration::from_millis(50);
@@ -22,7 +22,7 @@ const LOOK: Duration = Duration::from_millis(50);
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> Result<(), Failure> {
-    server::register_signals()?;
+    oncelog_server::register_signals()?;
     let mut words = std::env::args_os().skip(1);
     let switch = PathBuf::from(words.next().ok_or("usage: faulty SWITCH [--data-dir DIR] [--set KEY=VALUE]...")?);
     let config = load(words)?;
@@ -34,7 +34,7 @@ fn main() -> Result<(), Failure> {
     tracing::info!(switch = %switch.display(), "fails as this file says");
     std::thread::spawn(move || follow(&switch, &faults));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    Ok(runtime.block_on(server::serve(config, parts))?)
+    Ok(runtime.block_on(oncelog_server::serve(config, parts))?)
 }
 
 fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {

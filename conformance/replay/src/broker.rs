@@ -7,9 +7,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog::config::{Config, HostPort, ListenerName};
-use oncelog::server::{Dependencies, Running, start};
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_config::{Config, HostPort, ListenerName};
+use oncelog_server::{Dependencies, Running, start};
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use oncelog_test_support::child::free_port;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};

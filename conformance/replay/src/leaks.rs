@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use oncelog::wire::Api;
+use oncelog_wire::Api;
 
 use crate::broker::Process;
 use crate::connection::Answer;

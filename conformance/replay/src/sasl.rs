@@ -1,7 +1,7 @@
 //! The tokens of SaslAuthenticate, which a script names instead of spelling out their bytes.
 
-use oncelog::auth::scram::Client;
-use oncelog::engine::access::ScramMechanism;
+use oncelog_auth::scram::Client;
+use oncelog_engine::access::ScramMechanism;
 
 use crate::codec::{hex, unhex};
 use crate::tree::Tree;

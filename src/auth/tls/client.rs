@@ -10,10 +10,11 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
+use oncelog_config::{KeyPairFiles, Store};
+
 use super::provider_with;
 use super::stores::{certificates, identity};
 use super::trust::{Servers, Trusted};
-use crate::config::{KeyPairFiles, Store};
 
 /// Where Debian, Red Hat, SUSE and Alpine keep their CAs.
 const SYSTEM_BUNDLES: [&str; 4] = [

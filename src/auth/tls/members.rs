@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
 use super::{ClientStream, Metered, ServerStream, connect, provider};
-use crate::auth::sha256;
+use crate::sha256;
 
 const NAME: &str = "member.oncelog";
 

@@ -13,14 +13,15 @@ use rustls::{ConfigBuilder, ServerConfig, WantsVerifier};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
+use oncelog_config::{ClientAuth, Source, Store, Tls};
+use oncelog_engine::access::Principal;
+use oncelog_metrics::{CertificateExpiry, Metrics};
+
 use super::stores::{bytes, identity};
 use super::trust::{Clients, Trusted};
 use super::{Metered, of_protocol, provider};
-use crate::auth::rules::MappingRules;
-use crate::auth::{certificate, sha256, workers};
-use crate::config::{ClientAuth, Source, Store, Tls};
-use crate::engine::access::Principal;
-use crate::metrics::{CertificateExpiry, Metrics};
+use crate::rules::MappingRules;
+use crate::{certificate, sha256, workers};
 
 /// How often the files are read. Comparing contents sees every kind of change, also the symlink swaps of Kubernetes.
 const POLL: Duration = Duration::from_millis(500);

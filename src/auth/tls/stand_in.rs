@@ -9,8 +9,8 @@ use std::borrow::Cow;
 
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
 
-use crate::auth::certificate::{Fields, VERSION};
-use crate::auth::der::{Der, INTEGER, SEQUENCE, encode};
+use crate::certificate::{Fields, VERSION};
+use crate::der::{Der, INTEGER, SEQUENCE, encode};
 
 const VERSION_3: &[u8] = &[VERSION, 3, INTEGER, 1, 2];
 const POLICIES: &[u8] = &[0x55, 29, 32];

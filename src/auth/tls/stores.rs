@@ -9,11 +9,12 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
+use oncelog_config::{KeyPairFiles, Secret, Source, Store};
+
 use super::curves::signing_key;
-use crate::auth::certificate::Fields;
-use crate::auth::der::{Der, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, encode};
-use crate::auth::read;
-use crate::config::{KeyPairFiles, Secret, Source, Store};
+use crate::certificate::Fields;
+use crate::der::{Der, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, encode};
+use crate::read;
 
 const JAVA_MAGIC: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
 const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";

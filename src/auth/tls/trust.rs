@@ -11,11 +11,12 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 
+use oncelog_config::Store;
+
 use super::curves::ALGORITHMS;
 use super::stores::{Chain, certificates};
 use super::{provider, stand_in};
-use crate::auth::certificate::Fields;
-use crate::config::Store;
+use crate::certificate::Fields;
 
 /// The content of a file of trusted certificates.
 #[derive(Debug)]

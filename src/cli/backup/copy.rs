@@ -4,9 +4,10 @@ use std::io::{self, IoSlice};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use oncelog_engine::SortedSet;
+use oncelog_store::disk::{Disk, File, read_file};
+
 use super::manifest::BackupFile;
-use crate::engine::SortedSet;
-use crate::store::disk::{Disk, File, read_file};
 
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
 /// A copy is flushed after this many bytes, because the broker's own flushes wait behind it.

@@ -3,19 +3,20 @@
 use std::io;
 use std::path::Path;
 
-use super::manifest::{self, Manifest};
-use super::print_progress;
-use super::restore::OldData;
-use crate::config::CERTS_DIR;
-use crate::engine::SortedSet;
-use crate::engine::log::segments::is_deleted_dir;
-use crate::store::disk::Disk;
-use crate::store::log::is_partition;
-use crate::store::names::{
+use oncelog_config::CERTS_DIR;
+use oncelog_engine::SortedSet;
+use oncelog_engine::log::segments::is_deleted_dir;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::is_partition;
+use oncelog_store::names::{
     DAMAGE_DIR, LOCK, META, METADATA_FILE, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT, UNUSED, is_damage_file,
     partition_file, root_file,
 };
-use crate::store::os_disk::OsDisk;
+use oncelog_store::os_disk::OsDisk;
+
+use super::manifest::{self, Manifest};
+use super::print_progress;
+use super::restore::OldData;
 
 /// A directory that holds only such names counts as empty.
 fn is_ignored(name: &str) -> bool {

@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::http::admin::backup::{BackupLease, BackupStart, BackupStep};
-use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
+use oncelog_http::admin::backup::{BackupLease, BackupStart, BackupStep};
+use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the broker may take to find a consistent point in time.
@@ -20,7 +20,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How to reach the broker's admin port.
 #[derive(Clone)]
-pub struct AdminAccess {
+pub(crate) struct AdminAccess {
     pub port: AdminPort,
     /// The name of the operator, which is sent with each request.
     pub operator: String,

@@ -5,10 +5,11 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::SortedSet;
+use oncelog_store::disk::{Disk, read_file};
+
 use super::META;
 use super::copy::describe;
-use crate::engine::SortedSet;
-use crate::store::disk::{Disk, read_file};
 
 pub(super) const NAME: &str = "backup.json";
 /// The version of the format that is written, and the newest that is read.
@@ -106,7 +107,7 @@ fn is_plain(path: &str) -> bool {
 /// file's name. Linked segments are compared by length only. `label` names the directory in errors.
 ///
 /// Returns `None` if there is no `backup.json`, and fails if it is unreadable or invalid.
-pub fn differences(disk: &dyn Disk, label: &Path) -> Result<Option<Vec<String>>, String> {
+pub(crate) fn differences(disk: &dyn Disk, label: &Path) -> Result<Option<Vec<String>>, String> {
     let is_there = disk.exists(Path::new(NAME)).map_err(|error| format!("{}/{NAME}: {error}", label.display()))?;
     if !is_there {
         return Ok(None);

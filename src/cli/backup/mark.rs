@@ -5,20 +5,20 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::names::{CACHE, META};
-use crate::store::os_disk::OsDisk;
-use crate::store::restored::{self, Completeness};
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::names::{CACHE, META};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::restored::{self, Completeness};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct MarkRestored {
+pub(crate) struct MarkRestored {
     /// A volume snapshot or a copy that was put back, before a broker starts on it (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
 }
 
 /// Marks a stopped broker's directory, and returns a summary to print.
-pub fn mark_restored(root: &Path) -> Result<String, String> {
+pub(crate) fn mark_restored(root: &Path) -> Result<String, String> {
     let label = root.display();
     if root.join(CACHE).is_dir() {
         return Err(format!(

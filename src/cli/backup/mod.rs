@@ -22,31 +22,32 @@ use std::time::Duration;
 use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
+use oncelog_clock::Clock;
+use oncelog_cluster::Exported;
+use oncelog_config::HostPort;
+use oncelog_engine::SortedSet;
+use oncelog_engine::log::segments::{FileKind, file_name};
+use oncelog_http::admin::backup::{BackupLease, BackupStart};
+use oncelog_store::disk::Disk;
+use oncelog_store::meta::accept_backup;
+use oncelog_store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
+use oncelog_store::os_disk::OsDisk;
+
 use crate::cli::{Credentials, size, values};
-use crate::clock::Clock;
-use crate::config::HostPort;
-use crate::engine::SortedSet;
-use crate::engine::log::segments::{FileKind, file_name};
-use crate::http::admin::backup::{BackupLease, BackupStart};
-use crate::store::cluster::Exported;
-use crate::store::disk::Disk;
-use crate::store::meta::accept_backup;
-use crate::store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
-use crate::store::os_disk::OsDisk;
-pub use lease::AdminAccess;
+pub(crate) use lease::AdminAccess;
 use lease::Lease;
-pub use manifest::differences;
+pub(crate) use manifest::differences;
 use manifest::{BackupFile, Manifest};
-pub use mark::{MarkRestored, mark_restored};
+pub(crate) use mark::{MarkRestored, mark_restored};
 pub(in crate::cli) use mark::{declared, effect_on_clients, mark};
 use partition::PartitionCopy;
-pub use restore::{Restore, give_to_owner, restore};
+pub(crate) use restore::{Restore, give_to_owner, restore};
 use target::BackupDir;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Backup {
+pub(crate) struct Backup {
     /// The directory to write the backup to; it must be empty or not exist
     #[arg(value_name = "TARGET")]
     pub target: PathBuf,
@@ -61,11 +62,11 @@ pub struct Backup {
 }
 
 /// Reads all of a backup as `oncelog verify` does, and describes each damaged place.
-pub type FindDamage<'a> = &'a dyn Fn(&Path) -> Result<Vec<String>, String>;
+pub(crate) type FindDamage<'a> = &'a dyn Fn(&Path) -> Result<Vec<String>, String>;
 
 /// Copies the data directory of the broker at `admin`, verifies the copy and returns a summary to print. `data_dir` is
 /// tried if the broker's own path does not lead to its directory here. A failure leaves no backup.
-pub fn backup(
+pub(crate) fn backup(
     Backup { target, even_damaged, .. }: &Backup,
     admin: &AdminAccess,
     data_dir: Option<&Path>,
@@ -223,7 +224,7 @@ fn record_ends(begun: &BackupStart, held: &BackupLease, disk: &dyn Disk) -> Resu
 }
 
 /// Whether `oncelog backup` made this directory.
-pub fn is_backup(dir: &Path) -> bool {
+pub(crate) fn is_backup(dir: &Path) -> bool {
     dir.join(manifest::NAME).exists()
 }
 

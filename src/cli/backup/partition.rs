@@ -4,16 +4,17 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::log::epochs::{read_partition_metadata, read_topic_id};
+use oncelog_engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
+use oncelog_engine::{SortedSet, TopicId};
+use oncelog_http::admin::backup::PartitionFiles;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::TxnIndexCopies;
+use oncelog_store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};
+use oncelog_store::os_disk::OsDisk;
+
 use super::copy::{CancelCheck, copy, read, write};
 use super::manifest::BackupFile;
-use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
-use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
-use crate::engine::{SortedSet, TopicId};
-use crate::http::admin::backup::PartitionFiles;
-use crate::store::disk::Disk;
-use crate::store::log::TxnIndexCopies;
-use crate::store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};
-use crate::store::os_disk::OsDisk;
 
 pub(super) struct PartitionCopy<'a> {
     files: &'a PartitionFiles,

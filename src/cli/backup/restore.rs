@@ -5,21 +5,22 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use oncelog_store::dir_lock::DirLock;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::is_partition;
+use oncelog_store::names::{DAMAGE_DIR, LOCK, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::restored::Completeness;
+
 use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{clear, refuse_backup};
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::mark::{declared, effect_on_clients, mark};
 use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
-use crate::store::dir_lock::DirLock;
-use crate::store::disk::Disk;
-use crate::store::log::is_partition;
-use crate::store::names::{DAMAGE_DIR, LOCK, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file};
-use crate::store::os_disk::OsDisk;
-use crate::store::restored::Completeness;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
-pub struct Restore {
+pub(crate) struct Restore {
     /// The directory that `oncelog backup` created
     #[arg(value_name = "BACKUP")]
     pub backup: PathBuf,
@@ -47,7 +48,7 @@ pub(super) enum OldData {
 }
 
 /// Copies the backup to `data_dir` and returns a summary to print.
-pub fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'_>) -> Result<String, String> {
+pub(crate) fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'_>) -> Result<String, String> {
     let backup = args.backup.as_path();
     let old = if args.replace { OldData::Replace } else { OldData::Keep };
     let completeness = declared(args.is_final);
@@ -168,7 +169,7 @@ fn restore_file(
 }
 
 /// Gives what root has created in the data directory and its folders to the owner of `meta.db`.
-pub fn give_to_owner(data_dir: &Path) -> Result<(), String> {
+pub(crate) fn give_to_owner(data_dir: &Path) -> Result<(), String> {
     let failed =
         |error: io::Error| format!("the files cannot be given to the owner of {}: {error}", data_dir.display());
     let (disk, root) = (OsDisk::existing(data_dir).map_err(failed)?, Path::new(""));

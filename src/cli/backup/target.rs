@@ -5,11 +5,12 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use oncelog_store::disk::Disk;
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::restored;
+
 use super::copy::sync;
 use super::manifest::Manifest;
-use crate::store::disk::Disk;
-use crate::store::os_disk::OsDisk;
-use crate::store::restored;
 
 /// This file proves that a directory holds an unfinished backup and may be removed.
 const UNFINISHED_FILE: &str = "backup.unfinished";

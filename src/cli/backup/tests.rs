@@ -1,7 +1,8 @@
 use std::io::IoSlice;
 
+use oncelog_http::admin::backup::CutSegment;
+
 use super::*;
-use crate::http::admin::backup::CutSegment;
 
 #[test]
 fn the_brokers_truncations_are_repeated_in_the_copy() {

@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 
+use oncelog_backends::postgres::ServerFacts;
+use oncelog_cluster::backend::{Identity, Objects, Unavailable};
+use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::members::{Description, halted_advice};
+use oncelog_config::{Cluster, DatabaseReplication};
+use oncelog_server::{open_bucket, open_database};
+
 use crate::cli::doctor::Report;
-use crate::config::{Cluster, DatabaseReplication};
-use crate::postgres::ServerFacts;
-use crate::server::{open_bucket, open_database};
-use crate::store::cluster::backend::{Identity, Objects, Unavailable};
-use crate::store::cluster::differences::{differences, unfit_members};
-use crate::store::cluster::members::{Description, halted_advice};
 
 const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be running \

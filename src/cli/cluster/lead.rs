@@ -5,11 +5,12 @@ use std::time::Duration;
 use clap::Args;
 use serde::de::DeserializeOwned;
 
+use oncelog_clock::Clock;
+use oncelog_config::HostPort;
+use oncelog_http::admin::cluster::{ClusterView, Handover, Upgrade};
+use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
+
 use crate::cli::{Credentials, values};
-use crate::clock::Clock;
-use crate::config::HostPort;
-use crate::http::admin::cluster::{ClusterView, Handover, Upgrade};
-use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
 
 /// A follower holds a request for eight seconds while no broker leads.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -17,7 +18,7 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct ViaAdmin {
+pub(crate) struct ViaAdmin {
     /// The admin port of any broker (default: admin.bind)
     #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
@@ -31,7 +32,7 @@ fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operato
 }
 
 /// Returns once another broker serves as the leader.
-pub fn hand_over(port: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn hand_over(port: &AdminPort, operator: &str) -> Result<String, String> {
     let Handover { from, .. } = call(port, "POST", "/v1/cluster/handover", operator)?;
     let clock = Clock::system();
     loop {
@@ -50,7 +51,7 @@ pub fn hand_over(port: &AdminPort, operator: &str) -> Result<String, String> {
     }
 }
 
-pub fn upgrade(port: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn upgrade(port: &AdminPort, operator: &str) -> Result<String, String> {
     Ok(match call(port, "POST", "/v1/cluster/upgrade", operator)? {
         Upgrade { previous_format, format } if previous_format == format => {
             format!("The cluster writes format {format}, and its brokers know no newer one.\n")

@@ -2,7 +2,7 @@
 //! work while no broker does.
 
 mod checks;
-pub mod lead;
+pub(crate) mod lead;
 mod moving;
 mod patience;
 mod restore;
@@ -13,15 +13,16 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 
+use oncelog_clock::Clock;
+use oncelog_cluster::{Progress, Setup};
+use oncelog_config::Config;
+use oncelog_http::admin_client::AdminPort;
+use oncelog_server::BackEnds;
+use oncelog_store::dir_lock::DirLock;
+use oncelog_store::names::CACHE;
+
 use super::doctor::{DoctorError, Report};
 use crate::cli::progress::Display;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::http::admin_client::AdminPort;
-use crate::server::BackEnds;
-use crate::store::cluster::{Progress, Setup};
-use crate::store::dir_lock::DirLock;
-use crate::store::names::CACHE;
 pub(in crate::cli) use checks::check;
 use moving::{Adopt, Export};
 use restore::{Restore, run_leave};
@@ -30,13 +31,13 @@ use restore::{Restore, run_leave};
 const CACHE_PREFIX: &str = "restore.";
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     #[command(subcommand)]
     pub subcommand: Option<ClusterCommand>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum ClusterCommand {
+pub(crate) enum ClusterCommand {
     /// Show the members, the journal and the checkpoints (default)
     Status {
         /// Print JSON
@@ -68,7 +69,7 @@ type AdminCommand = fn(&AdminPort, &str) -> Result<String, String>;
 
 impl Cluster {
     /// Returns the arguments and the work of a command that needs a running broker.
-    pub fn via_admin(&self) -> Option<(&lead::ViaAdmin, AdminCommand)> {
+    pub(crate) fn via_admin(&self) -> Option<(&lead::ViaAdmin, AdminCommand)> {
         if let Some(ClusterCommand::Handover(args)) = &self.subcommand {
             return Some((args, lead::hand_over));
         }
@@ -76,7 +77,7 @@ impl Cluster {
     }
 
     /// Runs any other command.
-    pub fn run(&self, config: &Config, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
+    pub(crate) fn run(&self, config: &Config, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
         let text = match &self.subcommand {
             Some(ClusterCommand::Handover(_) | ClusterCommand::Upgrade(_)) => {
                 Err("this needs an admin port".to_owned())

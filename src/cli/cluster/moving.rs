@@ -5,24 +5,25 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use oncelog_clock::Clock;
+use oncelog_cluster::{Adoption, Progress, adopt, export};
+use oncelog_config::Config;
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::is_kept_file;
+use oncelog_store::log::is_partition;
+use oncelog_store::meta::{Birth, Replica};
+use oncelog_store::names::{META, META_WAL, partition_file};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::restored::{self, Completeness};
+use oncelog_store::unfinished::refuse_unfinished_copy;
+
 use super::{timestamp, with_cache};
 use crate::cli::{backup, size, values, verify};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::store::cluster::{Adoption, Progress, adopt, export};
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::disk::Disk;
-use crate::store::journal::is_kept_file;
-use crate::store::log::is_partition;
-use crate::store::meta::{Birth, Replica};
-use crate::store::names::{META, META_WAL, partition_file};
-use crate::store::os_disk::OsDisk;
-use crate::store::restored::{self, Completeness};
-use crate::store::unfinished::refuse_unfinished_copy;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
-pub struct Adopt {
+pub(crate) struct Adopt {
     /// The data directory of a single node that was shut down cleanly, or a backup; it is only read
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
@@ -35,7 +36,7 @@ pub struct Adopt {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Export {
+pub(crate) struct Export {
     /// The directory to write the backup to; it must be empty or not exist
     #[arg(value_name = "TARGET")]
     pub target: PathBuf,

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::store::cluster::backend::{
+use oncelog_cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
 };
-use crate::store::cluster::{FIRST_RETRY_MS, Setup, Timing};
+use oncelog_cluster::{FIRST_RETRY_MS, Setup, Timing};
 
 #[cfg(test)]
 mod tests;

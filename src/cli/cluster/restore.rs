@@ -5,23 +5,24 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use oncelog_cluster::backend::Objects;
+use oncelog_cluster::{
+    Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
+};
+use oncelog_config::{Cluster, Config};
+use oncelog_server::open_bucket;
+
 use super::patience::waiting_target;
 use super::{timestamp, with_cache};
 use crate::cli::doctor::DoctorError;
 use crate::cli::{size, values};
-use crate::config::{Cluster, Config};
-use crate::server::open_bucket;
-use crate::store::cluster::backend::Objects;
-use crate::store::cluster::{
-    Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
-};
 
 /// The partitions that are named when an earlier time is chosen.
 const NAMED_LOSSES: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
-pub struct Restore {
+pub(crate) struct Restore {
     /// Go back to the last saved state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,

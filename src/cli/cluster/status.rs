@@ -2,16 +2,17 @@
 
 use serde::Serialize;
 
+use oncelog_cluster::backend::{Position, SharedJournal, Unavailable};
+use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::members::{Contact, Description, halted_advice};
+use oncelog_cluster::{Bucket, BucketUsage};
+use oncelog_config::Config;
+use oncelog_server::{BackEnds, open_database};
+
 use super::checks::{AWAITS_STANDBY, awaits_standby};
 use super::timestamp;
 use crate::cli::size;
 use crate::cli::table::{json, table};
-use crate::config::Config;
-use crate::server::{BackEnds, open_database};
-use crate::store::cluster::backend::{Position, SharedJournal, Unavailable};
-use crate::store::cluster::differences::{differences, unfit_members};
-use crate::store::cluster::members::{Contact, Description, halted_advice};
-use crate::store::cluster::{Bucket, BucketUsage};
 
 const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
                                 does not lead to an older copy";

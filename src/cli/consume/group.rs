@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_client::{ClientError, Cluster, Membership, PartitionName, must_rejoin};
+
 use super::Offsets;
 use crate::cli::streaming::retrying;
-use crate::client::{ClientError, Cluster, Membership, PartitionName, must_rejoin};
 
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 

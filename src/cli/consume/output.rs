@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use oncelog_client::{ClientError, PartitionName, decompress};
+use oncelog_config::{ConfigError, SchemaRegistry};
+use oncelog_payload::json_line::{self, Transaction};
+use oncelog_payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
+
 use crate::cli::table::{escape, warn};
-use crate::client::{ClientError, PartitionName, decompress};
-use crate::config::{ConfigError, SchemaRegistry};
-use crate::payload::json_line::{self, Transaction};
-use crate::payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
 
 /// Text is written when there is this much, and at the end of each piece.
 const WRITE_BYTES: usize = 64 << 10;
@@ -30,7 +31,7 @@ pub(in crate::cli) enum Stop {
 }
 
 /// What the settings say about a schema registry.
-pub enum Registered {
+pub(crate) enum Registered {
     At(SchemaRegistry),
     Absent,
     Unknown(ConfigError),

@@ -8,13 +8,14 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{sleep, timeout};
 
+use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
+use oncelog_payload::json_line::Transaction;
+
 use super::group::{Group, HEARTBEAT_INTERVAL};
 use super::output::{Grouping, Output, Piece, Stop};
 use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
 use super::{Bounds, Consume, Offsets};
 use crate::cli::streaming::{Interrupt, retrying};
-use crate::client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
-use crate::payload::json_line::Transaction;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 

@@ -4,12 +4,13 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
+use oncelog_client::{PartitionName, PartitionRead};
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::{Outcome, SortedMap, sort_by_key};
+use oncelog_payload::json_line::Transaction;
+
 use super::output::{Grouping, Piece};
-use crate::client::{PartitionName, PartitionRead};
-use crate::engine::batch::Header;
-use crate::engine::log::outline::BatchHead;
-use crate::engine::{Outcome, SortedMap, sort_by_key};
-use crate::payload::json_line::Transaction;
 
 /// The most memory for batches that wait for their markers. The rest is fetched again.
 pub(super) const MAX_KEPT_BYTES: usize = 64 << 20;

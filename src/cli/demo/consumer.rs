@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::workload::Workload;
-use crate::client::{
+use oncelog_client::{
     ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
 };
-use crate::engine::SortedMap;
+use oncelog_engine::SortedMap;
+
+use super::workload::Workload;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 const OFFSET_OUT_OF_RANGE: i16 = 1;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::client::{ClientError, Isolation};
+use oncelog_client::{ClientError, Isolation};
 
 #[derive(Debug, Default)]
 pub(super) struct Count(AtomicU64);

@@ -7,9 +7,10 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use oncelog_client::{ClientError, Producer};
+
 use super::forever;
 use super::workload::{Workload, every, pick};
-use crate::client::{ClientError, Producer};
 
 pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
     tasks.spawn(forever(workload, hang));

@@ -23,10 +23,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
+use oncelog_client::{Bootstrap, ClientError};
+use oncelog_config::HostPort;
+
 use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, values};
-use crate::client::{Bootstrap, ClientError};
-use crate::config::HostPort;
 use workload::Workload;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -36,7 +37,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(4);
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Demo {
+pub(crate) struct Demo {
     /// The bootstrap servers
     #[arg(long, value_name = "HOST:PORT,…", required = true, action = ArgAction::Set, value_delimiter = ',')]
     #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
@@ -55,7 +56,7 @@ pub struct Demo {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum DemoError {
+pub(crate) enum DemoError {
     /// The demo ran for its whole duration without committing a transaction.
     #[error("no transaction was committed: {0}")]
     Idle(String),
@@ -70,7 +71,7 @@ pub enum DemoError {
 }
 
 /// Runs until the duration has passed, or until SIGTERM or SIGINT.
-pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
+pub(crate) fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DemoError::Credentials)?;
     run_to_end(pin!(async {
         if flags.verify { verify::run(flags, bootstrap, out).await } else { run_load(flags, bootstrap, out).await }

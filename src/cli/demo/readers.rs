@@ -7,10 +7,11 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use oncelog_client::{ClientError, Isolation};
+
 use super::consumer::GroupConsumer;
 use super::forever;
 use super::workload::Workload;
-use crate::client::{ClientError, Isolation};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// How long the slow consumer stops reading.

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
+use oncelog_client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
+
 use super::consumer::GroupConsumer;
 use super::forever;
 use super::workload::{Workload, every, pick};
-use crate::client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
 
 const TIMEOUT_MS: i32 = 30_000;
 const SETTLEMENT: &str = "demo-settlement";

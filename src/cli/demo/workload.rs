@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
+use oncelog_client::{Bootstrap, ClientError, Cluster, PartitionName};
+
 use super::counters::Counters;
-use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
 
 /// This is long enough for JoinGroup, which waits for the other members.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);

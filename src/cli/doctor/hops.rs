@@ -7,11 +7,12 @@ use std::time::Duration;
 use kafka_protocol::messages::MetadataRequest;
 use tokio::time::Instant;
 
+use oncelog_client::connection::Connection;
+use oncelog_client::{Bootstrap, ClientError, Security, dial};
+use oncelog_config::HostPort;
+use oncelog_engine::{SortedMap, sort_by_key};
+
 use super::report::Report;
-use crate::client::connection::Connection;
-use crate::client::{Bootstrap, ClientError, Security, dial};
-use crate::config::HostPort;
-use crate::engine::{SortedMap, sort_by_key};
 
 /// The timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);

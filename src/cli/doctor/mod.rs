@@ -12,17 +12,18 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use tokio::time::{Instant, timeout_at};
 
+use oncelog_client::Bootstrap;
+use oncelog_config::{Cluster, ConfigError, HostPort};
+
 use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, cluster, values};
-use crate::client::Bootstrap;
-use crate::config::{Cluster, ConfigError, HostPort};
 pub(in crate::cli) use report::Report;
 
 /// The part of the timeout that is reserved for deleting the trial's topic and group.
 const CLEANUP_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Doctor {
+pub(crate) struct Doctor {
     /// The bootstrap servers
     #[arg(long, value_name = "HOST:PORT,…", default_value = "localhost:9092", action = ArgAction::Set, value_delimiter = ',')]
     #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
@@ -39,7 +40,7 @@ pub struct Doctor {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum DoctorError {
+pub(crate) enum DoctorError {
     #[error("{0}")]
     Problem(String),
     /// The report could not be written, or the runtime could not be created.
@@ -49,7 +50,7 @@ pub enum DoctorError {
 
 /// Runs the checks and writes the report. Returns the first problem as the error. If the settings at hand are those
 /// of a `cluster`, its database and bucket come first. A client's machine need not have valid settings.
-pub fn run(
+pub(crate) fn run(
     flags: &Doctor,
     cluster: Result<&Cluster, &ConfigError>,
     out: &mut (dyn Write + Send),

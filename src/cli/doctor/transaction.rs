@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
+use oncelog_engine::SortedMap;
+
 use super::report::Report;
-use crate::client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
-use crate::engine::SortedMap;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The broker aborts a transaction that this command leaves open after this time.

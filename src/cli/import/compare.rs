@@ -5,10 +5,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::client::{ClientError, decompress};
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::batch::contents::{Contents, StoredRecord};
+use oncelog_client::{ClientError, decompress};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::contents::{Contents, StoredRecord};
 
 /// A comparison ends after this many differences.
 pub(super) const MAX_DIFFERENCES: usize = 5;

@@ -1,8 +1,8 @@
 //! Why an import stops, in one sentence.
 
-use crate::client::{ClientError, PartitionName};
-use crate::engine::Offset;
-use crate::store::StoreError;
+use oncelog_client::{ClientError, PartitionName};
+use oncelog_engine::Offset;
+use oncelog_store::StoreError;
 
 /// OFFSET_OUT_OF_RANGE after retention, and OFFSET_NOT_AVAILABLE from a new leader.
 const MOVED: [i16; 2] = [1, 78];

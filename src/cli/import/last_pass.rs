@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
+use oncelog_client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
+use oncelog_config::Config;
+use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::{Offset, SortedMap, SortedSet};
+
 use super::failure::Failure;
 use super::passes::{Copier, Depth};
 use super::state::{self, State, listed};
 use super::target::end_of;
 use crate::cli::size;
-use crate::client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
-use crate::config::Config;
-use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use crate::engine::{Offset, SortedMap, SortedSet};
 
 /// How long nothing may change.
 const QUIET: Duration = Duration::from_secs(2);

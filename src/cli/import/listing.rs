@@ -3,11 +3,12 @@
 //! A broker that has just started, or that lags behind its controller, answers Metadata without an error and with less than
 //! there is. So an absence counts only when all brokers of the same cluster agree on it.
 
+use oncelog_client::{Cluster, ListedTopic, Listing, Recipient};
+use oncelog_engine::SortedMap;
+use oncelog_engine::catalog::{Topic, check_name, is_internal};
+
 use super::failure::Failure;
 use super::selection::Selection;
-use crate::client::{Cluster, ListedTopic, Listing, Recipient};
-use crate::engine::SortedMap;
-use crate::engine::catalog::{Topic, check_name, is_internal};
 
 /// The selected topics by name.
 pub(super) type Selected = SortedMap<String, ListedTopic>;

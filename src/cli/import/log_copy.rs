@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::batch::remains::gap;
-use crate::engine::batch::{self, Header};
-use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use crate::engine::log::scan::{Tail, check_shape, check_sum};
-use crate::engine::log::{Incarnations, SegmentSettings};
-use crate::engine::partition::{Aborted, OpenTransaction, Partition};
-use crate::engine::{Now, Offset, SortedSet};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::log::{Log, LogFacts, LogReader, Replay};
+use oncelog_engine::batch::remains::gap;
+use oncelog_engine::batch::{self, Header};
+use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use oncelog_engine::log::scan::{Tail, check_shape, check_sum};
+use oncelog_engine::log::{Incarnations, SegmentSettings};
+use oncelog_engine::partition::{Aborted, OpenTransaction, Partition};
+use oncelog_engine::{Now, Offset, SortedSet};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{Log, LogFacts, LogReader, Replay};
 
 /// The most offsets that one batch can take up.
 const GAP_OFFSETS: Offset = i32::MAX as Offset;

@@ -28,13 +28,14 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 
+use oncelog_client::Cluster;
+use oncelog_clock::Clock;
+use oncelog_config::{Config, HostPort};
+use oncelog_store::names::IMPORT_UNFINISHED;
+
 use super::broker::block_on;
 use super::progress::Display;
 use super::{Credentials, values};
-use crate::client::Cluster;
-use crate::clock::Clock;
-use crate::config::{Config, HostPort};
-use crate::store::names::IMPORT_UNFINISHED;
 use failure::Failure;
 use listing::Asked;
 use passes::{Copier, Depth};
@@ -48,7 +49,7 @@ const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
-pub struct Import {
+pub(crate) struct Import {
     /// The data directory, which must be empty or hold an unfinished import [default: data_dir]
     #[arg(value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -76,7 +77,7 @@ pub struct Import {
 
 impl Import {
     /// Returns the report.
-    pub fn run(&self, config: &Config) -> Result<String, String> {
+    pub(crate) fn run(&self, config: &Config) -> Result<String, String> {
         let root = self.dir.as_ref().unwrap_or(&config.data_dir);
         let mut report = String::new();
         if !(self.verify && target::is_finished(root)) {

@@ -3,6 +3,13 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::{BrokerLevels, LogSettings};
+use oncelog_engine::partition::OpenTransaction;
+use oncelog_engine::{Offset, SortedMap, SortedSet};
+use oncelog_store::StoreError;
+
 use super::failure::Failure;
 use super::listing::{self, Asked, Obsolete, Selected};
 use super::log_copy::{Fetched, LogCopy};
@@ -12,12 +19,6 @@ use super::target::Target;
 use super::topics;
 use crate::cli::progress::Display;
 use crate::cli::size;
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName};
-use crate::clock::Clock;
-use crate::engine::catalog::{BrokerLevels, LogSettings};
-use crate::engine::partition::OpenTransaction;
-use crate::engine::{Offset, SortedMap, SortedSet};
-use crate::store::StoreError;
 
 /// After this much, a log is flushed and gets a recovery point.
 const CHECKPOINT_BYTES: u64 = 512 << 20;

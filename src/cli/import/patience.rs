@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use oncelog_clock::Clock;
+
 use super::failure::Failure;
 use crate::cli::progress::Display;
-use crate::clock::Clock;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 

@@ -3,8 +3,8 @@
 //! A source tells a group's start offset and its lag, but not which records above the start are finished. Kafka's start
 //! offset even stays before the last acknowledged fetch, so only the lag shows that a group has finished everything.
 
-use crate::client::ShareStart;
-use crate::engine::Offset;
+use oncelog_client::ShareStart;
+use oncelog_engine::Offset;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Resumed {

@@ -2,8 +2,8 @@
 
 use clap::{Args, ValueEnum};
 
-use crate::client::Topic;
-use crate::engine::catalog::is_internal;
+use oncelog_client::Topic;
+use oncelog_engine::catalog::is_internal;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Args)]
 #[command(next_help_heading = "Selection (a * in a pattern stands for any text; each flag may be repeated)")]

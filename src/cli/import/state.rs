@@ -2,24 +2,25 @@
 
 use std::sync::Arc;
 
+use oncelog_client::{
+    ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
+};
+use oncelog_config::Config;
+use oncelog_engine::access::Acl;
+use oncelog_engine::catalog::{AlterOp, Alteration, Catalog};
+use oncelog_engine::coordinator::offsets::StoredOffset;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::group::share::WindowRow;
+use oncelog_engine::group::{GroupOverrides, GroupRow, RowState};
+use oncelog_engine::quota::{Entity, Rates};
+use oncelog_engine::txn::{ConsumerOffset, Txn, TxnState};
+use oncelog_engine::{GroupId, Offset, SortedMap, SortedSet};
+
 use super::failure::Failure;
 use super::listing::require_coordinators;
 use super::queues;
 use super::selection::{Optional, Selection};
-use crate::client::{
-    ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
-};
-use crate::config::Config;
-use crate::engine::access::Acl;
-use crate::engine::catalog::{AlterOp, Alteration, Catalog};
-use crate::engine::coordinator::offsets::StoredOffset;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use crate::engine::group::share::WindowRow;
-use crate::engine::group::{GroupOverrides, GroupRow, RowState};
-use crate::engine::quota::{Entity, Rates};
-use crate::engine::txn::{ConsumerOffset, Txn, TxnState};
-use crate::engine::{GroupId, Offset, SortedMap, SortedSet};
 
 const INVALID_REQUEST: i16 = 42;
 const SECURITY_DISABLED: i16 = 54;

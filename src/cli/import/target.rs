@@ -3,25 +3,26 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_client::PartitionName;
+use oncelog_config::CERTS_DIR;
+use oncelog_engine::catalog::{Catalog, LogSettings, Topic, TopicSettings};
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::log::SegmentSettings;
+use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::{Offset, PartitionId, SortedMap, TopicId};
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::disk::{Disk, ReplaceError, TEMPORARY_SUFFIX, read_file, replace_file};
+use oncelog_store::log::{DirOwner, delete_dir, dir_owner};
+use oncelog_store::meta::{CoordinatorStore, Meta, WalFile};
+use oncelog_store::names::{IMPORT_UNFINISHED, META, UNUSED};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::{StoreError, journal};
+
 use super::failure::Failure;
 use super::log_copy::LogCopy;
-use crate::client::PartitionName;
-use crate::config::CERTS_DIR;
-use crate::engine::catalog::{Catalog, LogSettings, Topic, TopicSettings};
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
-use crate::engine::log::SegmentSettings;
-use crate::engine::log::epochs::topic_id_text;
-use crate::engine::log::segments::partition_dir;
-use crate::engine::{Offset, PartitionId, SortedMap, TopicId};
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::disk::{Disk, ReplaceError, TEMPORARY_SUFFIX, read_file, replace_file};
-use crate::store::log::{DirOwner, delete_dir, dir_owner};
-use crate::store::meta::{CoordinatorStore, Meta, WalFile};
-use crate::store::names::{IMPORT_UNFINISHED, META, UNUSED};
-use crate::store::os_disk::OsDisk;
-use crate::store::space::{Space, SpaceLimits};
-use crate::store::{StoreError, journal};
 
 /// New producer ids begin at a multiple of this, at least this far above all that the import has seen. The source has
 /// also given out ids that are in no log.
@@ -249,7 +250,7 @@ fn dir_of(name: &PartitionName) -> PathBuf {
 
 fn random_id() -> TopicId {
     let mut drawn = std::iter::repeat_with(|| TopicId(uuid::Uuid::new_v4().into_bytes()));
-    drawn.find(|id| crate::engine::catalog::is_valid_topic_id(*id)).expect("the draws never end")
+    drawn.find(|id| oncelog_engine::catalog::is_valid_topic_id(*id)).expect("the draws never end")
 }
 
 fn note(disk: &dyn Disk, source_id: &str, wall_ms: i64) -> Result<(), StoreError> {

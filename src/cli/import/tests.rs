@@ -5,21 +5,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use oncelog_client::{Setting, SettingOrigin};
+use oncelog_config::Config;
+use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::batch::{Header, samples};
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::SegmentSettings;
+use oncelog_engine::{Offset, Outcome, Producer, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::log::{DirOwner, dir_owner};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+
 use super::log_copy::{Fetched, LogCopy};
 use super::selection::matches;
 use super::topics::translate;
-use crate::client::{Setting, SettingOrigin};
-use crate::config::Config;
-use crate::engine::batch::marker::{self, Marker};
-use crate::engine::batch::{Header, samples};
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::SegmentSettings;
-use crate::engine::{Offset, Outcome, Producer, TopicId};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::log::{DirOwner, dir_owner};
-use crate::store::mem_disk::{MemDisk, PowerCut};
 
 const SMALL: SegmentSettings = SegmentSettings {
     segment_bytes: 900,
@@ -74,7 +75,7 @@ fn resume(disk: &MemDisk, row: &mut PartitionRow) -> Result<Vec<Offset>, StoreEr
 /// The records and the aborted transactions of all segments.
 fn content(disk: &MemDisk) -> [Vec<u8>; 2] {
     let mut names = disk.list(Path::new("t-0")).unwrap();
-    crate::engine::sort_by(&mut names, Ord::cmp);
+    oncelog_engine::sort_by(&mut names, Ord::cmp);
     [".log", ".txnindex"].map(|kind| {
         let files = names.iter().filter(|name| name.ends_with(kind));
         files.flat_map(|name| disk.content(&Path::new("t-0").join(name)).unwrap()).collect()
@@ -180,6 +181,6 @@ fn a_topic_keeps_what_the_source_had_in_effect() {
     let (settings, refused) = translate(&described, &levels);
     let own = [("retention.ms", "-1"), ("cleanup.policy", "compact")];
     let own = own.map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
-    assert_eq!(settings, crate::engine::catalog::TopicSettings::of(&own, &levels).unwrap());
+    assert_eq!(settings, oncelog_engine::catalog::TopicSettings::of(&own, &levels).unwrap());
     assert_eq!(refused, ["confluent.tier.enable=true"]);
 }

@@ -1,10 +1,11 @@
 //! The source's topics, and the configs that make them behave the same here.
 
+use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
+use oncelog_engine::catalog::{BrokerLevels, TopicSettings};
+
 use super::failure::Failure;
 use super::listing::Selected;
 use super::selection::{Selection, matches};
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
-use crate::engine::catalog::{BrokerLevels, TopicSettings};
 
 /// Fails if a pattern matches nothing or a right on a topic is missing.
 pub(super) async fn preflight(
@@ -30,7 +31,7 @@ pub(super) async fn preflight(
     Ok(())
 }
 
-pub(super) fn may_not_read(topic: &str) -> impl FnOnce(crate::client::ClientError) -> Failure {
+pub(super) fn may_not_read(topic: &str) -> impl FnOnce(oncelog_client::ClientError) -> Failure {
     Failure::needing(format!("Read on the topic {topic}"))
 }
 

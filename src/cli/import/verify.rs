@@ -6,6 +6,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::{Offset, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{DirOwner, FindingKind, LogRead, LogReader, ReadMode, ReadOutcome, dir_owner};
+use oncelog_store::os_disk::OsDisk;
+
 use super::compare::{Comparison, Difference, MAX_DIFFERENCES, Side};
 use super::failure::Failure;
 use super::last_pass::lines;
@@ -16,15 +26,6 @@ use super::patience::Patience;
 use super::selection::Selection;
 use crate::cli::progress::Display;
 use crate::cli::verify::{self, Checker, Overlay, StoredPartition, VerifyError};
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName};
-use crate::clock::Clock;
-use crate::engine::catalog::BrokerLevels;
-use crate::engine::{Offset, SortedMap};
-use crate::store::StoreError;
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::disk::Disk;
-use crate::store::log::{DirOwner, FindingKind, LogRead, LogReader, ReadMode, ReadOutcome, dir_owner};
-use crate::store::os_disk::OsDisk;
 
 const READ_BYTES: usize = 8 << 20;
 

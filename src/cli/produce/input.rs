@@ -10,9 +10,10 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use memchr::{memchr, memmem};
 
+use oncelog_client::Record;
+use oncelog_payload::json_line;
+
 use crate::cli::values;
-use crate::client::Record;
-use crate::payload::json_line;
 
 /// The longest line. JSON needs up to six bytes for one, and brokers accept records of 1 MiB by default.
 const MAX_LINE_BYTES: usize = 16 << 20;

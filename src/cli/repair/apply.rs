@@ -8,14 +8,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::SortedSet;
+use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, ReplaceError, replace_file};
+use oncelog_store::journal::is_kept_file;
+use oncelog_store::log::repair::make_room;
+use oncelog_store::names::REPAIR_UNFINISHED;
+
 use super::plan::Plan;
-use crate::engine::SortedSet;
-use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, ReplaceError, replace_file};
-use crate::store::journal::is_kept_file;
-use crate::store::log::repair::make_room;
-use crate::store::names::REPAIR_UNFINISHED;
 
 /// What a repair needs of `meta.db`.
 pub(super) trait RowStore {

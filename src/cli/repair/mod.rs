@@ -14,27 +14,28 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use oncelog_clock::Clock;
+use oncelog_engine::Offset;
+use oncelog_engine::coordinator::rows::Rows;
+use oncelog_store::StoreError;
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::disk::Disk;
+use oncelog_store::journal;
+use oncelog_store::log::free_journal_names;
+use oncelog_store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
+use oncelog_store::names::META;
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::unfinished::refuse_unfinished_copy;
+
 use crate::cli::backup::{give_to_owner, is_backup};
 use crate::cli::verify::{self, Overlay, VerifyError};
-use crate::clock::Clock;
-use crate::engine::Offset;
-use crate::engine::coordinator::rows::Rows;
-use crate::store::StoreError;
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::disk::Disk;
-use crate::store::journal;
-use crate::store::log::free_journal_names;
-use crate::store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
-use crate::store::names::META;
-use crate::store::os_disk::OsDisk;
-use crate::store::space::{Space, SpaceLimits};
-use crate::store::unfinished::refuse_unfinished_copy;
 use apply::RowStore;
 use plan::Plan;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
-pub struct Repair {
+pub(crate) struct Repair {
     /// A stopped broker's data directory (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -65,7 +66,7 @@ fn transaction(text: &str) -> Result<(String, Offset), String> {
 }
 
 /// Repairs the directory at `root` and writes the plan and the result to `out`. Fails if any damage remains.
-pub fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
+pub(crate) fn run(flags: &Repair, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     verify::check_access(root)?;
     refuse_unfinished_copy(root).map_err(VerifyError::Failed)?;
     let _lock = if flags.dry_run { DirLock::take_shared(root) } else { DirLock::take(root).map(Some) }

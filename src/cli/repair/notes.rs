@@ -1,11 +1,12 @@
 //! Tells the next broker which partitions are still damaged, so that it is ready after a repair only if that has worked.
 
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
+use oncelog_store::disk::{Disk, ReplaceError};
+use oncelog_store::log::repair::MendKind;
+use oncelog_store::names::DAMAGE_DIR;
+
 use super::plan::{DamagedLog, Plan};
-use crate::store::StoreError;
-use crate::store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
-use crate::store::disk::{Disk, ReplaceError};
-use crate::store::log::repair::MendKind;
-use crate::store::names::DAMAGE_DIR;
 
 /// Replaces all notes, because the plan has read every log.
 pub(super) fn update(disk: &dyn Disk, plan: &Plan<'_>) -> Result<(), StoreError> {

@@ -4,19 +4,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_clock::Clock;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::epochs::is_nearly;
+use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, read_file};
+use oncelog_store::journal::needed_lengths;
+use oncelog_store::log::repair::{self, Decided, LogPlan, LogState, Losses};
+use oncelog_store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
+use oncelog_store::meta::InspectedMeta;
+use oncelog_store::names::REPAIR_UNFINISHED;
+
 use super::Repair;
 use crate::cli::verify::{Checker, StoredPartition};
-use crate::clock::Clock;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::epochs::is_nearly;
-use crate::engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, read_file};
-use crate::store::journal::needed_lengths;
-use crate::store::log::repair::{self, Decided, LogPlan, LogState, Losses};
-use crate::store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
-use crate::store::meta::InspectedMeta;
-use crate::store::names::REPAIR_UNFINISHED;
 
 pub(super) struct Plan<'a> {
     pub(super) found: &'a InspectedMeta,

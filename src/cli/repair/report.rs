@@ -3,10 +3,11 @@
 use std::ops::Range;
 use std::path::Path;
 
+use oncelog_engine::{Offset, Outcome};
+use oncelog_store::log::repair::{Incomplete, Mend, MendKind};
+
 use super::Repair;
 use super::plan::{DamagedLog, Plan};
-use crate::engine::{Offset, Outcome};
-use crate::store::log::repair::{Incomplete, Mend, MendKind};
 
 /// Describes the damage and what will be done about it.
 pub(super) fn plan(plan: &Plan<'_>) -> String {

@@ -2,20 +2,21 @@
 
 use std::ops::Range;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap};
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_runtime::harness::requests::ReadBatch;
+use oncelog_runtime::harness::store::FakeDb;
+use oncelog_runtime::harness::{Db, Harness};
+use oncelog_store::journal::{JournaledRows, StoredJournal};
+use oncelog_store::log::repair::MendKind;
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::meta::{Boot, CacheTrust, DirContents};
+use oncelog_store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, partition_file};
+use oncelog_store::this_boot::BootNotes;
+
 use super::*;
-use crate::engine::batch::Header;
-use crate::engine::log::Incarnations;
-use crate::engine::{Outcome, PartitionId, Producer, SortedMap};
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::ReadBatch;
-use crate::runtime::harness::store::FakeDb;
-use crate::runtime::harness::{Db, Harness};
-use crate::store::journal::{JournaledRows, StoredJournal};
-use crate::store::log::repair::MendKind;
-use crate::store::mem_disk::{MemDisk, PowerCut};
-use crate::store::meta::{Boot, CacheTrust, DirContents};
-use crate::store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, partition_file};
-use crate::store::this_boot::BootNotes;
 
 const DIR: &str = "t-0";
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -206,7 +207,7 @@ impl Data {
             notes: BootNotes::read(&self.disk).unwrap(),
             refused: None,
             started: false,
-            birth: crate::store::meta::Birth::Same,
+            birth: oncelog_store::meta::Birth::Same,
             flaws: Vec::new(),
         }
     }

@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_config::{Config, Environment, Flags, HostPort};
+use oncelog_http::v1::{SentOffset, WholeTransaction, WrittenPartition};
+use oncelog_payload::json_line::Transaction;
+
 use super::{Txn, partition_name, producer};
 use crate::cli::broker::{BrokerArgs, Offsets, block_on};
 use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
 use crate::cli::table::{escape, table, warn, with_header};
-use crate::client::{Cluster, Isolation, OffsetSpec, PartitionName};
-use crate::config::{Config, Environment, Flags, HostPort};
-use crate::http::v1::{SentOffset, WholeTransaction, WrittenPartition};
-use crate::payload::json_line::Transaction;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecordArg {
+pub(crate) struct RecordArg {
     topic: String,
     partition: u32,
     offset: u64,

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
-use crate::store::journal::is_journal_file;
-use crate::store::log::is_partition;
+use oncelog_store::journal::is_journal_file;
+use oncelog_store::log::is_partition;
 
 /// The files that are read besides the partitions and the journal.
 const FILES: [&str; 4] = [".lock", "meta.db", "meta.db-wal", "backup.json"];

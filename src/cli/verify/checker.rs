@@ -3,20 +3,21 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::report::Progress;
-use super::transactions::Transactions;
-use crate::clock::Clock;
-use crate::engine::catalog::Topic;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::{PartitionId, SortedMap, SortedSet};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::journal::{self, ReplayedLog, StoredJournal};
-use crate::store::log::{
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::{PartitionId, SortedMap, SortedSet};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::{self, ReplayedLog, StoredJournal};
+use oncelog_store::log::{
     DirOwner, Finding, LogFacts, Tail, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start, stored_dir,
     verify,
 };
-use crate::store::meta::InspectedMeta;
+use oncelog_store::meta::InspectedMeta;
+
+use super::report::Progress;
+use super::transactions::Transactions;
 
 /// A partition's directory, with its state in `meta.db` and the journal.
 pub(crate) struct StoredPartition<'a> {

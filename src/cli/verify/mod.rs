@@ -12,17 +12,18 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use oncelog_clock::Clock;
+use oncelog_store::StoreError;
+use oncelog_store::dir_lock::{self, DirLock};
+use oncelog_store::disk::Disk;
+use oncelog_store::journal;
+use oncelog_store::log::{Finding, FindingKind};
+use oncelog_store::meta::{InspectedMeta, accept_copy, inspect};
+use oncelog_store::names::{META, REPAIR_UNFINISHED};
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::restored;
+
 use crate::cli::backup::{differences, mark};
-use crate::clock::Clock;
-use crate::store::StoreError;
-use crate::store::dir_lock::{self, DirLock};
-use crate::store::disk::Disk;
-use crate::store::journal;
-use crate::store::log::{Finding, FindingKind};
-use crate::store::meta::{InspectedMeta, accept_copy, inspect};
-use crate::store::names::{META, REPAIR_UNFINISHED};
-use crate::store::os_disk::OsDisk;
-use crate::store::restored;
 pub(crate) use checker::{Checker, StoredPartition};
 pub(crate) use overlay::Overlay;
 use report::Report;
@@ -32,7 +33,7 @@ const SHARED_MEMORY: &str = "/dev/shm";
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
-pub struct Verify {
+pub(crate) struct Verify {
     /// A stopped broker's data directory, a backup or a copy (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -53,7 +54,7 @@ pub struct Verify {
 
 /// The reason for a nonzero exit code.
 #[derive(Debug, thiserror::Error)]
-pub enum VerifyError {
+pub(crate) enum VerifyError {
     /// The data is damaged or could not be read.
     #[error("{0}")]
     Failed(String),
@@ -71,10 +72,10 @@ impl From<StoreError> for VerifyError {
 }
 
 /// Verifies the directory at `root` and writes the report to `out`.
-pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
+pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     let label = root.display();
     check_access(root)?;
-    crate::store::unfinished::refuse_unfinished_import(root).map_err(VerifyError::Failed)?;
+    oncelog_store::unfinished::refuse_unfinished_import(root).map_err(VerifyError::Failed)?;
     let _lock = DirLock::take_shared(root).map_err(|error| {
         VerifyError::Failed(if error.kind() == io::ErrorKind::WouldBlock {
             format!("{label} is in use by {}: stop it first, or verify a backup", dir_lock::holder(root))
@@ -103,7 +104,7 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Verif
 }
 
 /// Describes each damaged place of a backup, without comparing it with `backup.json`.
-pub fn damage_in(root: &Path) -> Result<Vec<String>, String> {
+pub(crate) fn damage_in(root: &Path) -> Result<Vec<String>, String> {
     let mut report = Report::default();
     check_access(root).and_then(|()| examine(root, &mut report)).map_err(|error| error.to_string())?;
     Ok(report.damage())

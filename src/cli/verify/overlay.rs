@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::engine::{SortedMap, sort_by};
-use crate::store::disk::{Disk, File};
-use crate::store::log::Finding;
+use oncelog_engine::{SortedMap, sort_by};
+use oncelog_store::disk::{Disk, File};
+use oncelog_store::log::Finding;
 
 /// Files and directories can be created, and files written, truncated and removed. Nothing can be renamed.
 pub(crate) struct Overlay {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use oncelog_clock::Clock;
+use oncelog_store::log::{Finding, FindingKind};
+
 use crate::cli::backup::{declared, effect_on_clients};
 use crate::cli::size;
-use crate::clock::Clock;
-use crate::store::log::{Finding, FindingKind};
 
 /// Findings beyond this number are not listed, but damage is still counted.
 const MAX_LISTED: usize = 1_000;

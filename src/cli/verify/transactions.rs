@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use crate::engine::partition::OpenTransaction;
-use crate::engine::txn::end::PendingMarkers;
-use crate::engine::txn::{Txn, TxnState};
-use crate::engine::{Offset, Outcome, PartitionId, SortedMap, TransactionalId};
-use crate::store::log::Finding;
-use crate::store::meta::InspectedMeta;
+use oncelog_engine::partition::OpenTransaction;
+use oncelog_engine::txn::end::PendingMarkers;
+use oncelog_engine::txn::{Txn, TxnState};
+use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, TransactionalId};
+use oncelog_store::log::Finding;
+use oncelog_store::meta::InspectedMeta;
 
 /// The coordinator's rows, indexed for this check.
 pub(super) struct Transactions<'a> {

@@ -1,11 +1,12 @@
 use kafka_protocol::messages::ProducerId;
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 
+use oncelog_engine::Producer;
+use oncelog_engine::batch::build::Batch;
+use oncelog_engine::batch::marker::Marker;
+use oncelog_engine::batch::patch;
+
 use super::*;
-use crate::engine::Producer;
-use crate::engine::batch::build::Batch;
-use crate::engine::batch::marker::Marker;
-use crate::engine::batch::patch;
 
 /// A batch that is appended at the next free offset.
 enum Piece {

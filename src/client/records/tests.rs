@@ -1,9 +1,10 @@
+use oncelog_engine::batch::build::Batch;
+use oncelog_engine::batch::check::{self, Keys, Rules, TimestampType};
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::{self, Entry};
+use oncelog_engine::batch::{CodecBudget, RecordsError};
+
 use super::*;
-use crate::engine::batch::build::Batch;
-use crate::engine::batch::check::{self, Keys, Rules, TimestampType};
-use crate::engine::batch::contents::Contents;
-use crate::engine::batch::samples::{self, Entry};
-use crate::engine::batch::{CodecBudget, RecordsError};
 
 const RULES: Rules = Rules {
     max_message_bytes: 1 << 20,

@@ -1,7 +1,5 @@
-use std::ffi::OsString;
-
-use crate::config::tests::shown;
-use crate::config::{AvailableMemory, Config, Environment, LoadedConfig, MemorySource};
+use crate::tests::shown;
+use crate::{AvailableMemory, Config, Environment, LoadedConfig, MemorySource};
 
 const MIB: i64 = 1 << 20;
 
@@ -9,9 +7,8 @@ fn load(mib: i64, set: &[&str]) -> LoadedConfig {
     let memory = Some(AvailableMemory { bytes: mib * MIB, source: MemorySource::Container });
     let dir = tempfile::tempdir().unwrap();
     let environment = Environment { memory, dir: dir.path().to_owned(), ..Environment::default() };
-    let args = set.iter().flat_map(|set| ["--set", set]).map(OsString::from);
-    let (_, flags) = crate::cli::parse(std::iter::once(OsString::from("serve")).chain(args)).unwrap();
-    Config::load(&flags, &environment).unwrap()
+    let args: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
+    Config::load(&crate::tests::flags(&args), &environment).unwrap()
 }
 
 #[test]

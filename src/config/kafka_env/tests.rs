@@ -1,6 +1,6 @@
-use crate::config::kafka_names::{ALIASES, properties};
-use crate::config::table::find;
-use crate::config::tests::{env, load, shown};
+use crate::kafka_names::{ALIASES, properties};
+use crate::table::find;
+use crate::tests::{env, load, shown};
 
 /// Variables, a setting, its value.
 const READ: &[(&[&str], &str, &str)] = &[
@@ -164,7 +164,7 @@ fn common_irrelevant_variables_cause_no_warning() {
     ];
     let loaded = env(&vars).unwrap();
     assert!(loaded.notes.is_empty(), "{:?}", loaded.notes);
-    assert_eq!(loaded.config, crate::config::Config::builtin());
+    assert_eq!(loaded.config, crate::Config::builtin());
 }
 
 #[test]

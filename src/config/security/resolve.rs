@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::syntax::{self, Syntax};
-use crate::config::values::Values;
-use crate::config::{
+use crate::syntax::{self, Syntax};
+use crate::values::Values;
+use crate::{
     AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Environment, KeyPairFiles, Listener, Mechanism, OAuth,
     Protocol, Secret, Source, Store, Tls, users,
 };
@@ -14,7 +14,7 @@ fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
 }
 
 /// Completes `config`, and reads the files that hold passwords and the token.
-pub(in crate::config) fn resolve(
+pub(crate) fn resolve(
     config: &mut Config,
     values: &Values,
     environment: &Environment,
@@ -199,7 +199,7 @@ fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> 
 }
 
 /// Warnings about settings that are valid but protect less than they seem to.
-pub(in crate::config) fn warnings(config: &Config, values: &Values) -> Result<Vec<String>, ConfigError> {
+pub(crate) fn warnings(config: &Config, values: &Values) -> Result<Vec<String>, ConfigError> {
     let mut notes = Vec::new();
     let requires_cert = |open: &Listener| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
     let authenticates = |open: &Listener| open.protocol().has_sasl() || requires_cert(open);

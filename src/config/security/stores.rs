@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::config::Secret;
+use crate::Secret;
 
 /// Where a certificate, a key or a password is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub struct KeyPairFiles {
 
 impl Source {
     /// Takes the value of a setting for a file, which may also be PEM text.
-    pub(in crate::config) fn of(value: &str) -> Self {
+    pub(crate) fn of(value: &str) -> Self {
         if value.contains("-----BEGIN") { Self::Text(Secret::new(value)) } else { Self::File(value.into()) }
     }
 }

@@ -1,7 +1,7 @@
 //! Security settings from every source.
 
-use crate::config::tests::{env, load, shown};
-use crate::config::*;
+use crate::tests::{env, load, shown};
+use crate::*;
 
 /// Stands for a secret in these tests.
 const SECRET: &str = "hunter2";

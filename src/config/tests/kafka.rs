@@ -1,7 +1,7 @@
 //! What a user of Kafka brings: properties in all their forms, and habits of shells and compose files.
 
 use super::{env, load, shown};
-use crate::config::*;
+use crate::*;
 
 fn note(vars: &[&str], file: &str) -> String {
     load(vars, file, &[]).unwrap().notes.join("\n")

@@ -6,7 +6,7 @@ use super::host::Host;
 use super::{
     ANY, AccessError, CLUSTER, MAX_FIELD_BYTES, Operation, PatternType, Permission, Resource, ResourceType, WILDCARD,
 };
-use crate::engine::Refusal;
+use crate::Refusal;
 
 /// Kafka's code of [`PatternFilter::Match`].
 const MATCH: i8 = 2;

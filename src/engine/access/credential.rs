@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{AccessError, MAX_FIELD_BYTES, ScramMechanism};
-use crate::engine::Refusal;
+use crate::Refusal;
 
 /// The fewest PBKDF2 iterations that a credential may have.
 pub const MIN_ITERATIONS: u32 = 4_096;

@@ -9,6 +9,8 @@ mod host;
 mod kinds;
 mod permissions;
 mod principal;
+#[cfg(any(test, feature = "testing"))]
+pub mod samples;
 
 use std::sync::Arc;
 
@@ -18,10 +20,10 @@ pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism
 pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
-use crate::engine::client_metrics::Subscriptions;
-use crate::engine::quota::Quotas;
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{Refusal, sort_by_key};
+use crate::client_metrics::Subscriptions;
+use crate::quota::Quotas;
+use crate::shared_map::SharedMap;
+use crate::{Refusal, sort_by_key};
 use host::Host;
 
 /// The only name that the cluster resource has.
@@ -181,4 +183,4 @@ impl Access {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

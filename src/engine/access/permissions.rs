@@ -7,7 +7,7 @@ use core::net::IpAddr;
 use std::sync::Arc;
 
 use super::{Access, Acl, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
-use crate::engine::SortedSet;
+use crate::SortedSet;
 
 /// The principal of an ACL that applies to everyone.
 const EVERYONE: &str = "User:*";

@@ -4,7 +4,7 @@ use bytes::{Buf, Bytes};
 
 use super::marker::MARKER_BYTES;
 use super::{HEADER_BYTES, patch, stamp_log_append_time};
-use crate::engine::Offset;
+use crate::Offset;
 
 /// A batch with its base offset and leader epoch assigned.
 #[derive(Debug, Clone)]

@@ -6,7 +6,7 @@
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{Field, Record, read_record};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
-use crate::engine::Refusal;
+use crate::Refusal;
 
 /// The minimum value of the length field in any message format (T-323).
 const MIN_LENGTH: i32 = 14;

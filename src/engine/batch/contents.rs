@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header};
-use crate::engine::Offset;
+use crate::Offset;
 
 /// The records of one batch, uncompressed.
 pub struct Contents<'a> {

@@ -3,7 +3,7 @@
 use super::decompress::{ByteSource, Plain};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
-use crate::engine::{Offset, Outcome, Producer};
+use crate::{Offset, Outcome, Producer};
 
 /// The size of an encoded marker (T-401).
 pub const MARKER_BYTES: usize = 78;

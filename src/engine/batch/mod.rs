@@ -20,13 +20,14 @@ pub mod remains;
     clippy::arithmetic_side_effects,
     reason = "only tests, the simulator and the fuzz targets use it, and a panic fails them"
 )]
+#[cfg(any(test, feature = "testing"))]
 pub mod samples;
 pub mod thin;
 
 pub use assigned::{AssignedBatch, Pieces};
 pub use decompress::{CodecBudget, RecordsError, decompress_whole};
 
-use crate::engine::{Offset, Producer};
+use crate::{Offset, Producer};
 
 /// Bytes of a v2 batch before its records.
 pub const HEADER_BYTES: usize = 61;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::marker::{self, MARKER_BYTES, Marker};
 use super::thin::header_only;
 use super::{HEADER_BYTES, Header, checksum, field, put};
-use crate::engine::{Offset, Outcome, Producer};
+use crate::{Offset, Outcome, Producer};
 
 /// The bytes at the front of a batch that the checksum does not cover: base offset, length, leader epoch and version.
 pub const FRONT_BYTES: usize = 17;
@@ -84,8 +84,8 @@ pub fn gap(offsets: &Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::batch::samples::{Entry, assemble, encode, header};
-    use crate::engine::log::scan::{Expected, check_batch};
+    use crate::batch::samples::{Entry, assemble, encode, header};
+    use crate::log::scan::{Expected, check_batch};
 
     #[test]
     fn every_flipped_bit_under_the_checksum_is_found_and_no_pair_passes_for_one() {

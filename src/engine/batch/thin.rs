@@ -11,7 +11,7 @@ use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsErr
 use super::recompress::{Bounded, CODEC, CompressionType, Recompressed, Stopped, encode};
 use super::records::{varint, varlong};
 use super::{DELETE_HORIZON, HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
-use crate::engine::Offset;
+use crate::Offset;
 
 const DIGEST_BYTES: usize = 32;
 

@@ -1,10 +1,10 @@
 //! Alters a topic's configs, either key by key or by replacing them all.
 
-use crate::engine::catalog::describe::ConfigType;
-use crate::engine::catalog::keys::list_items;
-use crate::engine::catalog::settings::{check_length, excerpt, invalid, known};
-use crate::engine::catalog::{BrokerLevels, CatalogError, TopicSettings};
-use crate::engine::{Refusal, SortedSet};
+use crate::catalog::describe::ConfigType;
+use crate::catalog::keys::list_items;
+use crate::catalog::settings::{check_length, excerpt, invalid, known};
+use crate::catalog::{BrokerLevels, CatalogError, TopicSettings};
+use crate::{Refusal, SortedSet};
 
 #[cfg(test)]
 mod tests;

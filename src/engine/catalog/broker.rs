@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use crate::engine::SortedMap;
-use crate::engine::catalog::describe::{ConfigSource, ConfigType};
-use crate::engine::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
-use crate::engine::catalog::names::Case;
+use crate::SortedMap;
+use crate::catalog::describe::{ConfigSource, ConfigType};
+use crate::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
+use crate::catalog::names::Case;
 
 /// The broker's defaults for topics.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::create::no_such_topic;
-use crate::engine::catalog::describe::{ResourceKind, check_own_id};
-use crate::engine::catalog::settings::{excerpt, invalid};
-use crate::engine::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
-use crate::engine::{Refusal, SortedMap, SortedSet};
+use crate::catalog::create::no_such_topic;
+use crate::catalog::describe::{ResourceKind, check_own_id};
+use crate::catalog::settings::{excerpt, invalid};
+use crate::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
+use crate::{Refusal, SortedMap, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -104,7 +104,7 @@ impl Catalog {
 
 impl Change {
     /// Decodes the operations. Each AlterConfigs entry becomes a SET.
-    pub(in crate::engine) fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
+    pub fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
         let mut requested = Vec::new();
         let mut named = SortedSet::new();
         for (key, code, value) in self.entries() {

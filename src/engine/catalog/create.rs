@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{
-    Case, Catalog, CatalogError, Defaults, Replicas, Replication, Topic, TopicSettings, names,
-};
-use crate::engine::log::segments::JOURNAL_TOPIC;
-use crate::engine::{Refusal, SortedMap, SortedSet};
+use crate::catalog::settings::excerpt;
+use crate::catalog::{Case, Catalog, CatalogError, Defaults, Replicas, Replication, Topic, TopicSettings, names};
+use crate::log::segments::JOURNAL_TOPIC;
+use crate::{Refusal, SortedMap, SortedSet};
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Plans the changes that make topics match `create_topics`.
 
-use crate::engine::TopicName;
-use crate::engine::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic};
+use crate::TopicName;
+use crate::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic};
 
 #[cfg(test)]
 mod tests;

@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
-use crate::engine::catalog::create::no_such_topic;
-use crate::engine::catalog::keys::{ConfigKey, Fallback};
-use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
-use crate::engine::{Refusal, SortedSet, sort_by};
+use crate::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
+use crate::catalog::create::no_such_topic;
+use crate::catalog::keys::{ConfigKey, Fallback};
+use crate::catalog::settings::excerpt;
+use crate::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
+use crate::{Refusal, SortedSet, sort_by};
 
 #[cfg(test)]
 mod tests;

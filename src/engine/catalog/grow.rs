@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::create::{
-    MAX_NEW_PARTITIONS, check_brokers, no_such_topic, plan_each, too_many_partitions,
-};
-use crate::engine::catalog::{Catalog, CatalogError, Defaults, Topic};
-use crate::engine::{PartitionId, Refusal, TopicId};
+use crate::catalog::create::{MAX_NEW_PARTITIONS, check_brokers, no_such_topic, plan_each, too_many_partitions};
+use crate::catalog::{Catalog, CatalogError, Defaults, Topic};
+use crate::{PartitionId, Refusal, TopicId};
 
 /// One topic of a CreatePartitions request.
 #[derive(Debug, Clone, PartialEq, Eq)]

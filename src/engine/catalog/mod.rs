@@ -22,8 +22,8 @@ mod tests;
 
 use std::sync::Arc;
 
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{PartitionId, Refusal, TopicId, TopicName};
+use crate::shared_map::SharedMap;
+use crate::{PartitionId, Refusal, TopicId, TopicName};
 
 pub use alter::{AlterOp, Alteration};
 pub use broker::{BrokerLevels, Defaults, Replication, broker_default};

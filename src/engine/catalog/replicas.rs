@@ -1,8 +1,8 @@
 //! The replicas that clients are shown. A cluster's copies are those of its database and its bucket, so these lists
 //! decide nothing. Tools compare them with what they have asked for, and Java consumers read only from a listed replica.
 
-use crate::engine::catalog::{CatalogError, CreateTopic};
-use crate::engine::{Refusal, SortedMap, SortedSet, TopicId};
+use crate::catalog::{CatalogError, CreateTopic};
+use crate::{Refusal, SortedMap, SortedSet, TopicId};
 
 /// Of a longer list in a request only the length is kept, so that it fits into the memory that a partition counts for.
 const MAX_LISTED: usize = 64;

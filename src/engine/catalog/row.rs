@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{Replicas, Topic, TopicSettings};
-use crate::engine::fields::{Reader, Writer};
-use crate::engine::{PartitionId, SortedMap, TopicId, TopicName};
+use crate::catalog::{Replicas, Topic, TopicSettings};
+use crate::fields::{Reader, Writer};
+use crate::{PartitionId, SortedMap, TopicId, TopicName};
 
 const VERSION: u8 = 1;
 /// The key among the configs under which a cluster stores what else it knows about a topic, as words such as `factor=2`.

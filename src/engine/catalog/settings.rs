@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-use crate::engine::batch::check::TimestampType;
+use crate::batch::check::TimestampType;
 
-use crate::engine::batch::recompress::CompressionType;
-use crate::engine::catalog::describe::ConfigSource;
-use crate::engine::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
-use crate::engine::catalog::{BrokerLevels, CatalogError};
-use crate::engine::{Refusal, SortedMap};
+use crate::batch::recompress::CompressionType;
+use crate::catalog::describe::ConfigSource;
+use crate::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
+use crate::catalog::{BrokerLevels, CatalogError};
+use crate::{Refusal, SortedMap};
 
 #[cfg(test)]
 mod tests;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{Replicas, TopicSettings, names};
-use crate::engine::{PartitionId, TopicId, TopicName};
+use crate::catalog::{Replicas, TopicSettings, names};
+use crate::{PartitionId, TopicId, TopicName};
 
 /// A topic. One that is deleted and created again gets a new topic id and new partition ids.
 #[derive(Debug, Clone, PartialEq, Eq)]

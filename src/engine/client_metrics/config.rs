@@ -6,10 +6,8 @@ use std::ops::RangeInclusive;
 use regex_lite::{Regex, RegexBuilder};
 
 use super::{ClientInstance, DEFAULT_INTERVAL_MS};
-use crate::engine::catalog::{
-    AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
-};
-use crate::engine::{Refusal, SortedMap, SortedSet};
+use crate::catalog::{AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
+use crate::{Refusal, SortedMap, SortedSet};
 
 const INTERVAL: &str = "interval.ms";
 const MATCH: &str = "match";
@@ -130,7 +128,7 @@ impl Subscription {
         KEYS.into_iter().filter(|(name, ..)| keys.is_empty() || keys.iter().any(|key| key == name)).map(entry).collect()
     }
 
-    pub(in crate::engine) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.configs.is_empty()
     }
 

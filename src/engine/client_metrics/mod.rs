@@ -8,7 +8,7 @@ mod reports;
 
 use std::sync::Arc;
 
-use crate::engine::{SortedMap, SortedSet};
+use crate::{SortedMap, SortedSet};
 
 pub use config::Subscription;
 pub use reports::{Report, Reports};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{ClientInstance, Requested};
-use crate::engine::access::Principal;
-use crate::engine::{Now, Refusal, SortedMap};
+use crate::access::Principal;
+use crate::{Now, Refusal, SortedMap};
 
 pub(super) const MAX_CLIENTS: usize = 1_000;
 /// The limit on the payloads of all reports together.

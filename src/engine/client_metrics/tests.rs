@@ -1,10 +1,10 @@
 use super::reports::{MAX_BYTES, MAX_CLIENTS};
 use super::*;
-use crate::engine::Now;
-use crate::engine::Refusal::{self, InvalidConfig, InvalidRequest, PolicyViolation, ThrottlingQuotaExceeded};
-use crate::engine::access::Principal;
-use crate::engine::catalog::Change;
-use crate::engine::coordinator::CoordinatorState;
+use crate::Now;
+use crate::Refusal::{self, InvalidConfig, InvalidRequest, PolicyViolation, ThrottlingQuotaExceeded};
+use crate::access::Principal;
+use crate::catalog::Change;
+use crate::coordinator::CoordinatorState;
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

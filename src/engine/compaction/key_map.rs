@@ -2,8 +2,8 @@
 
 use std::hash::{DefaultHasher, Hasher};
 
-use crate::engine::Offset;
-use crate::engine::batch::thin::KeyId;
+use crate::Offset;
+use crate::batch::thin::KeyId;
 
 const OFFSET_BYTES: usize = size_of::<Offset>();
 const SLOT_BYTES: usize = size_of::<u32>();

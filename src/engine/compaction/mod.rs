@@ -14,9 +14,9 @@ pub use progress::Progress;
 pub use sieve::{Fate, LastWrite, Place, Sieve, SieveError, SieveRules};
 pub use superseded::Superseded;
 
-use crate::engine::Offset;
-use crate::engine::catalog::LogSettings;
-use crate::engine::log::{Retention, SegmentSpan};
+use crate::Offset;
+use crate::catalog::LogSettings;
+use crate::log::{Retention, SegmentSpan};
 
 /// Some clients hold a record's distance from its delete horizon in 64 bits of nanoseconds, which end at 292 years.
 const MAX_DELETE_RETENTION_MS: i64 = 200 * 365 * 86_400_000;

@@ -1,6 +1,6 @@
 //! How far a log is compacted, and the text of the file that stores this.
 
-use crate::engine::Offset;
+use crate::Offset;
 
 /// The default describes a log that was never compacted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -4,11 +4,11 @@
 //! therefore gets its delete horizon from a later pass than the one that removes the records before it (T-552).
 
 use super::{KeyMap, Superseded};
-use crate::engine::batch::recompress::Recompressed;
-use crate::engine::batch::thin::{Survivors, each_record, header_only, thin};
-use crate::engine::batch::{Header, RecordsError};
-use crate::engine::{Epoch, Offset, SortedMap};
+use crate::batch::recompress::Recompressed;
+use crate::batch::thin::{Survivors, each_record, header_only, thin};
+use crate::batch::{Header, RecordsError};
 use crate::known_bugs::{Bug, is_in};
+use crate::{Epoch, Offset, SortedMap};
 
 /// A rewritten batch may be this much larger than twice the original, whose producer may have compressed it better.
 const MAX_GROWTH_BYTES: usize = 16 << 20;

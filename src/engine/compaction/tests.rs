@@ -1,9 +1,9 @@
 use std::convert::Infallible;
 
 use super::*;
-use crate::engine::batch::Header;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::batch::thin::{KeyId, each_record};
+use crate::batch::Header;
+use crate::batch::samples::{Entry, assemble, encode, header};
+use crate::batch::thin::{KeyId, each_record};
 
 const DEFAULTS: Compaction = Compaction {
     min_dirty_ratio: 0.5,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
-use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
-use crate::engine::{Refusal, SortedSet};
+use crate::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
+use crate::{Refusal, SortedSet};
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL.
 const EXTRA_COMPARISONS: usize = 5_000_000;

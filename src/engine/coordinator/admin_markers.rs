@@ -5,9 +5,9 @@
 //! never overrides a decision. Only a transaction that it does not know is ended in one partition alone.
 
 use super::CoordinatorState;
-use crate::engine::partition::AdminMarker;
-use crate::engine::txn::end::{MarkerState, PendingMarker};
-use crate::engine::{Outcome, PartitionId, Refusal, TransactionalId};
+use crate::partition::AdminMarker;
+use crate::txn::end::{MarkerState, PendingMarker};
+use crate::{Outcome, PartitionId, Refusal, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AdminMarkerAction {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
-use crate::engine::{Now, TransactionalId};
+use crate::{Now, TransactionalId};
 
 /// Longer client ids are truncated to this many characters.
 const MAX_CLIENT_ID_CHARS: usize = 128;

@@ -3,13 +3,13 @@
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
-use crate::engine::group::consumer::{
+use crate::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
     StepContext,
 };
-use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
-use crate::engine::{GroupId, MemberClaim, Now, Refusal, SortedMap};
+use crate::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
+use crate::{GroupId, MemberClaim, Now, Refusal, SortedMap};
 
 impl CoordinatorState {
     /// Handles ConsumerGroupHeartbeat.

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
-use crate::engine::catalog::Catalog;
-use crate::engine::group::share::letters::{LetterConfig, NoTopic, Origin};
-use crate::engine::group::share::{DeadRun, Fate, Shipment, Window};
-use crate::engine::{Producer, Refusal};
+use crate::catalog::Catalog;
+use crate::group::share::letters::{LetterConfig, NoTopic, Origin};
+use crate::group::share::{DeadRun, Fate, Shipment, Window};
+use crate::{Producer, Refusal};
 
 const MAX_RUNS: usize = 32;
 

@@ -2,10 +2,10 @@
 
 use super::CoordinatorState;
 use super::clients::LastClient;
-use crate::engine::access::{Operation, Permissions, ResourceType};
-use crate::engine::txn::end::MarkerState;
-use crate::engine::txn::{Txn, TxnState};
-use crate::engine::{Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
+use crate::access::{Operation, Permissions, ResourceType};
+use crate::txn::end::MarkerState;
+use crate::txn::{Txn, TxnState};
+use crate::{Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
 /// A transactional id's state as Kafka reports it (T-010).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,7 +54,7 @@ pub struct TxnDescription {
     pub started_wall_ms: i64,
     /// All partitions of an open transaction, or those of a decided one that still lack a marker.
     pub parts: Vec<PartitionId>,
-    pub groups: Vec<crate::engine::GroupId>,
+    pub groups: Vec<crate::GroupId>,
     pub client: Option<LastClient>,
 }
 

@@ -1,7 +1,7 @@
 //! Removes what has expired or belongs to a deleted topic, in sweeps that take as many turns as they need.
 
 use super::CoordinatorState;
-use crate::engine::{GroupId, Now, TransactionalId};
+use crate::{GroupId, Now, TransactionalId};
 
 /// Where a sweep continues. It is not rolled back, so what a full disk keeps from expiring is left to the next sweep.
 #[derive(Debug, Default)]

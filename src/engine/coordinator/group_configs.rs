@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind, group_bytes};
 use super::rows::{RowKey, RowValue};
-use crate::engine::catalog::{CatalogError, Change};
-use crate::engine::group::{GroupConfig, GroupOverrides, GroupSettings};
-use crate::engine::{GroupId, Refusal};
+use crate::catalog::{CatalogError, Change};
+use crate::group::{GroupConfig, GroupOverrides, GroupSettings};
+use crate::{GroupId, Refusal};
 
 impl CoordinatorState {
     /// Applies or only validates a change.

@@ -2,11 +2,11 @@
 
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, ReachedLimit};
-use crate::engine::group::{
+use crate::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
 };
-use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, SortedSet, TopicName};
+use crate::{GroupId, MemberClaim, Now, Refusal, ReplyTo, SortedSet, TopicName};
 
 /// The message for a heartbeat that a limit has refused.
 pub(super) const GROUPS_ARE_FULL: &str = "The broker has reached groups.max_groups or memory.state_bytes.";

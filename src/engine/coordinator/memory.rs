@@ -5,10 +5,10 @@
 //! growth is ever refused, so state that is above the limit already keeps working.
 
 use super::{CoordinatorState, LimitKind, ReachedLimit};
-use crate::engine::catalog::{CatalogError, TopicSettings, name_bytes};
-use crate::engine::group::AnyGroup;
-use crate::engine::txn::{ConsumerOffset, Txn};
-use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::catalog::{CatalogError, TopicSettings, name_bytes};
+use crate::group::AnyGroup;
+use crate::txn::{ConsumerOffset, Txn};
+use crate::{GroupId, PartitionId, Refusal, TransactionalId};
 
 /// A partition that is open and has a producer.
 const PARTITION_BYTES: usize = 6 << 10;

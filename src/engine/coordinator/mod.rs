@@ -30,15 +30,15 @@ pub mod transactions;
 
 use std::sync::Arc;
 
-use crate::engine::access::Access;
-use crate::engine::catalog::Catalog;
-use crate::engine::group::consumer::ConsumerPolicy;
-use crate::engine::group::share::{SessionKey, ShareSession, Window};
-use crate::engine::group::{AnyGroup, GroupOverrides};
-use crate::engine::layered::{Layered, RowChange};
-use crate::engine::txn::Txn;
-use crate::engine::txn::end::PendingMarkers;
-use crate::engine::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
+use crate::access::Access;
+use crate::catalog::Catalog;
+use crate::group::consumer::ConsumerPolicy;
+use crate::group::share::{SessionKey, ShareSession, Window};
+use crate::group::{AnyGroup, GroupOverrides};
+use crate::layered::{Layered, RowChange};
+use crate::txn::Txn;
+use crate::txn::end::PendingMarkers;
+use crate::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
@@ -82,11 +82,11 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Commit and discard, limits | this file |
 #[derive(Debug, Default)]
 pub struct CoordinatorState {
-    pub(crate) txns: Layered<TransactionalId, Txn>,
+    pub txns: Layered<TransactionalId, Txn>,
     /// The transactional id of each current producer id.
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
-    pub(crate) pending_markers: Layered<u64, PendingMarkers>,
+    pub pending_markers: Layered<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
     offsets: Layered<OffsetKey, StoredOffset>,
@@ -95,7 +95,7 @@ pub struct CoordinatorState {
     /// The keys of the committed `offsets` and `windows`, by partition.
     by_part: SortedSet<(PartitionId, GroupId)>,
     masks: Layered<OffsetKey, OffsetMask>,
-    pub(crate) groups: Layered<GroupId, AnyGroup>,
+    pub groups: Layered<GroupId, AnyGroup>,
     group_configs: Layered<GroupId, Arc<GroupOverrides>>,
     windows: Layered<OffsetKey, Window>,
     /// The sum of [`Window::fragments`] for each group, and under `None` for all.

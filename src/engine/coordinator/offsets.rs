@@ -8,11 +8,11 @@ use super::expiry::Sweep;
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
-use crate::engine::group::share::Window;
-use crate::engine::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
-use crate::engine::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
-use crate::engine::txn::ConsumerOffset;
-use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
+use crate::group::share::Window;
+use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
+use crate::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
+use crate::txn::ConsumerOffset;
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
 pub type OffsetKey = (GroupId, PartitionId);
 
@@ -316,7 +316,7 @@ impl CoordinatorState {
     }
 
     /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
-    pub(in crate::engine) fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
+    pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
         let from = if let Sweep::Groups(from) = std::mem::take(&mut self.sweep) { from } else { "".into() };
         let ids = self.groups.committed_keys(from).take(self.portions().visits_per_turn.saturating_add(1)).cloned();
         let mut visits = 0;

@@ -2,8 +2,8 @@
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
-use crate::engine::quota::{Entity, MAX_ENTITIES, QuotaChange, QuotaError, Rates};
-use crate::engine::{Refusal, SortedMap};
+use crate::quota::{Entity, MAX_ENTITIES, QuotaChange, QuotaError, Rates};
+use crate::{Refusal, SortedMap};
 
 /// The result of one entry: the entity and its new rates, or `None` if nothing changed.
 type AlteredQuota = Result<Option<(Entity, Rates)>, QuotaError>;

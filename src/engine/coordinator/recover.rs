@@ -6,16 +6,16 @@ use super::CoordinatorState;
 use super::clients::LastClient;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
-use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::client_metrics::Subscription;
-use crate::engine::group::consumer::MemberRow;
-use crate::engine::group::share::WindowRow;
-use crate::engine::group::{GroupConfig, GroupOverrides, GroupRow};
-use crate::engine::quota::{Entity, Rates};
-use crate::engine::txn::end::{MarkerState, PendingMarkers};
-use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
-use crate::engine::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
+use crate::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::catalog::{Catalog, Topic};
+use crate::client_metrics::Subscription;
+use crate::group::consumer::MemberRow;
+use crate::group::share::WindowRow;
+use crate::group::{GroupConfig, GroupOverrides, GroupRow};
+use crate::quota::{Entity, Rates};
+use crate::txn::end::{MarkerState, PendingMarkers};
+use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
+use crate::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
 
 /// Every row of `meta.db`, decoded.
 #[derive(Debug, Default)]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::rows::RowKey;
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::txn::Txn;
-use crate::engine::{GroupId, PartitionId, TransactionalId};
+use crate::catalog::{Catalog, Topic};
+use crate::txn::Txn;
+use crate::{GroupId, PartitionId, TransactionalId};
 
 /// What a reset removed. The coordinator uses it to notify partitions and waiting requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -2,12 +2,12 @@
 
 use super::CoordinatorState;
 use super::rows::IdCounters;
-use crate::engine::group::AnyGroup;
-use crate::engine::group::consumer::ConsumerStep;
-use crate::engine::txn::end::{EndCause, Resolution};
-use crate::engine::txn::{Ongoing, Txn};
-use crate::engine::{GroupId, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
+use crate::group::AnyGroup;
+use crate::group::consumer::ConsumerStep;
 use crate::known_bugs::{Bug, is_in};
+use crate::txn::end::{EndCause, Resolution};
+use crate::txn::{Ongoing, Txn};
+use crate::{GroupId, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
 
 /// Stored producer ids that are ahead of the clock are skipped by less than this many.
 const MAX_SKIP: i64 = 1 << 36;

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::clients::LastClient;
 use super::offsets::StoredOffset;
-use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
-use crate::engine::client_metrics::Subscription;
-use crate::engine::group::GroupOverrides;
-use crate::engine::group::share::WindowRow;
-use crate::engine::quota::{Entity, Rates};
-use crate::engine::txn::end::PendingMarkers;
-use crate::engine::txn::{StagedOffset, Txn};
-use crate::engine::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TransactionalId};
+use crate::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::client_metrics::Subscription;
+use crate::group::GroupOverrides;
+use crate::group::share::WindowRow;
+use crate::quota::{Entity, Rates};
+use crate::txn::end::PendingMarkers;
+use crate::txn::{StagedOffset, Txn};
+use crate::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TransactionalId};
 
 /// Counters for ids that are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -10,13 +10,13 @@ use super::CoordinatorState;
 use super::dead_letters::Buried;
 use super::offsets::OffsetKey;
 use super::share_ranges::Growth;
-use crate::engine::group::share::{
+use crate::group::share::{
     AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, SessionView, ShareSession, Tally, Ticket,
     Window,
 };
-use crate::engine::group::{GroupConfig, GroupSettings};
-use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedSet};
+use crate::group::{GroupConfig, GroupSettings};
 use crate::known_bugs::{Bug, is_in};
+use crate::{Now, PartitionId, Refusal, ReplyTo, SortedSet};
 
 /// All sessions together may hold this many partitions, times `share_limit_factor`. Each takes 8 bytes.
 const SESSION_PARTS: usize = 1 << 17;

@@ -9,13 +9,13 @@ use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::memory::{StateKind, window_bytes};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use crate::engine::fetch::Isolation;
-use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{
+use crate::fetch::Isolation;
+use crate::group::consumer::{HeartbeatError, HeartbeatReply};
+use crate::group::share::{
     Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, WindowView, is_valid_id,
 };
-use crate::engine::group::{AnyGroup, GroupConfig};
-use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
+use crate::group::{AnyGroup, GroupConfig};
+use crate::{GroupId, Now, Offset, PartitionId, Refusal};
 
 /// How far a share group has come in a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,8 @@
 
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
-use crate::engine::GroupId;
-use crate::engine::group::share::Window;
+use crate::GroupId;
+use crate::group::share::Window;
 
 /// All windows together may have this many [fragments](Window::fragments), times `share_limit_factor`. Each takes about
 /// 100 bytes.

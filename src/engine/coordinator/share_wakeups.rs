@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::share_fetches::ShareTurn;
-use crate::engine::group::GroupConfig;
-use crate::engine::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
-use crate::engine::{GroupId, PartitionId, ReplyTo, SortedSet};
+use crate::group::GroupConfig;
+use crate::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
 use crate::known_bugs::{Bug, is_in};
+use crate::{GroupId, PartitionId, ReplyTo, SortedSet};
 
 /// Where views may have changed since the last look.
 #[derive(Debug, Default)]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
-use crate::engine::Refusal;
-use crate::engine::catalog::{CatalogError, Change};
-use crate::engine::client_metrics::MAX_SUBSCRIPTIONS;
+use crate::Refusal;
+use crate::catalog::{CatalogError, Change};
+use crate::client_metrics::MAX_SUBSCRIPTIONS;
 
 const MAX_NAME_BYTES: usize = 255;
 

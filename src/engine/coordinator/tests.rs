@@ -16,14 +16,14 @@ use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;
 use super::transactions::InitOutcome;
 use super::*;
-use crate::engine::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication};
-use crate::engine::group::GroupConfig;
-use crate::engine::txn::end::EndCause;
-use crate::engine::txn::end::MarkerState;
-use crate::engine::txn::end::Resolution;
-use crate::engine::txn::init::InitRequest;
-use crate::engine::txn::{Addition, ConsumerOffset, TxnClaim};
-use crate::engine::{MemberClaim, Now, Offset, Outcome, Producer, SortedMap, SortedSet, TopicId};
+use crate::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication};
+use crate::group::GroupConfig;
+use crate::txn::end::EndCause;
+use crate::txn::end::MarkerState;
+use crate::txn::end::Resolution;
+use crate::txn::init::InitRequest;
+use crate::txn::{Addition, ConsumerOffset, TxnClaim};
+use crate::{MemberClaim, Now, Offset, Outcome, Producer, SortedMap, SortedSet, TopicId};
 
 const P: PartitionId = PartitionId(0);
 const Q: PartitionId = PartitionId(1);
@@ -32,7 +32,7 @@ fn now(mono_ms: i64) -> Now {
     Now { mono_ms, wall_ms: 1_700_000_000_000 + mono_ms }
 }
 
-fn settings() -> GroupConfig {
+pub(super) fn settings() -> GroupConfig {
     GroupConfig {
         min_session_timeout_ms: 6_000,
         max_session_timeout_ms: 1_800_000,
@@ -40,7 +40,7 @@ fn settings() -> GroupConfig {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 10,
-        tuning: crate::engine::group::GroupTuning::DEFAULT,
+        tuning: crate::group::GroupTuning::DEFAULT,
     }
 }
 

@@ -2,9 +2,9 @@
 
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
-use crate::engine::txn::Txn;
-use crate::engine::txn::end::PendingMarkers;
-use crate::engine::{GroupId, SortedMap, SortedSet, TransactionalId};
+use crate::txn::Txn;
+use crate::txn::end::PendingMarkers;
+use crate::{GroupId, SortedMap, SortedSet, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {

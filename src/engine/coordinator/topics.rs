@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
-use crate::engine::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
-use crate::engine::log::incarnations::epoch_by_clock;
-use crate::engine::{GroupId, Now, PartitionId, Refusal, SortedSet, TopicId, TopicName};
+use crate::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
+use crate::log::incarnations::epoch_by_clock;
+use crate::{GroupId, Now, PartitionId, Refusal, SortedSet, TopicId, TopicName};
 
 impl CoordinatorState {
     /// Creates a topic that the catalog has validated. Its partitions get new ids.

@@ -5,7 +5,7 @@
 //! 3. EndTxn: `check_end` says whether it may end. After the partitions are sealed, `decide` commits or aborts it.
 //! 4. Markers: `set_marker_state`, `complete_if_ready` and `remove_pending_markers`.
 //!
-//! The rules for a single id are in [`crate::engine::txn`]. This module applies them and updates rows and offsets.
+//! The rules for a single id are in [`crate::txn`]. This module applies them and updates rows and offsets.
 
 use std::sync::Arc;
 
@@ -16,14 +16,14 @@ use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
-use crate::engine::group::commit_to_unknown;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::txn::end::{
+use crate::group::commit_to_unknown;
+use crate::partition::TxnProtocol;
+use crate::txn::end::{
     EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
 };
-use crate::engine::txn::init::{InitRequest, InitStep, init};
-use crate::engine::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
-use crate::engine::{
+use crate::txn::init::{InitRequest, InitStep, init};
+use crate::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
+use crate::{
     GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
 
@@ -107,7 +107,7 @@ impl CoordinatorState {
     }
 
     /// Removes and returns the ids that have been idle for `expiration_ms` (T-612).
-    pub(in crate::engine) fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
+    pub fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
         let from = if let Sweep::Ids(from) = &self.sweep { from.clone() } else { "".into() };
         let mut rest = self.txns.committed_keys(from);

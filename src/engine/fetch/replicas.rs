@@ -1,7 +1,7 @@
 //! Fetch from followers (KIP-392): which broker should serve a consumer, and what a follower may tell it.
 
-use crate::engine::{Offset, PartitionId, Refusal};
 use crate::known_bugs::{Bug, is_in};
+use crate::{Offset, PartitionId, Refusal};
 
 /// The first version of Fetch with a rack and a preferred replica.
 pub const REPLICA_VERSION: i16 = 11;

@@ -4,7 +4,7 @@
 //! error or was recreated is always included (F-712, F-713).
 
 use super::{FetchPosition, ReadBounds};
-use crate::engine::{PartitionId, Refusal, SortedMap, TopicKey};
+use crate::{PartitionId, Refusal, SortedMap, TopicKey};
 
 /// One partition of a Fetch request. If its topic is given by name, it outlives the recreation of that topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

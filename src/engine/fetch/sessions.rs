@@ -4,8 +4,8 @@
 //! client then gets an error and sends a full request.
 
 use super::session::SessionPartitions;
-use crate::engine::access::Principal;
-use crate::engine::{Refusal, SortedMap, SortedSet};
+use crate::access::Principal;
+use crate::{Refusal, SortedMap, SortedSet};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionLimits {

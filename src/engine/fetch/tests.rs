@@ -1,7 +1,7 @@
 use super::{
     FetchBudget, FetchPosition, Isolation, PositionCheck, ReadAllowance, ReadBounds, check_leader_epoch, check_position,
 };
-use crate::engine::{Offset, Refusal};
+use crate::{Offset, Refusal};
 
 const BOUNDS: ReadBounds = ReadBounds { log_start: 10, high_watermark: 100, last_stable: 60 };
 const CURRENT: i32 = 7;

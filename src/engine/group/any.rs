@@ -4,8 +4,8 @@ use super::consumer::{ConsumerGroup, ConsumerPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::{CONSUMER, Group, GroupDescription, GroupListing, OffsetAge, Subscription};
-use crate::engine::catalog::Catalog;
-use crate::engine::{MemberClaim, Now, PartitionId, Refusal, TopicName};
+use crate::catalog::Catalog;
+use crate::{MemberClaim, Now, PartitionId, Refusal, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnyGroup {

@@ -1,7 +1,7 @@
 //! A deadline for each member of a group. Every heartbeat changes one, which must not copy or visit the others.
 
-use crate::engine::MemberId;
-use crate::engine::shared_map::SharedMap;
+use crate::MemberId;
+use crate::shared_map::SharedMap;
 
 /// Times are monotonic milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

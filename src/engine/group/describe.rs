@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::{Group, GroupType, State};
-use crate::engine::fields::Reader;
-use crate::engine::{InstanceId, MemberId, Now};
+use crate::fields::Reader;
+use crate::{InstanceId, MemberId, Now};
 
 /// One entry of DescribeGroups. That API reports an unknown group as "Dead" (G-462).
 #[derive(Debug, Clone, PartialEq, Eq)]

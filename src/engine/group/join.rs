@@ -9,7 +9,7 @@ use super::{
     DepartureReason, Group, GroupConfig, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinWait, Member, Parked,
     Preparing, State,
 };
-use crate::engine::{MemberId, Now, Refusal, ReplyTo};
+use crate::{MemberId, Now, Refusal, ReplyTo};
 
 /// The session timeout of a new member until it gets its first JoinGroup response (G-402, G-434).
 const NEWCOMER_SESSION_MS: i64 = 300_000;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Deadlines, Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
-use crate::engine::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
+use crate::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
 /// Why a member was removed from its group.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::{InstanceId, MemberClaim, MemberId, Refusal};
+use crate::{InstanceId, MemberClaim, MemberId, Refusal};
 
 /// The broker's settings for groups (G-402).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -39,8 +39,8 @@ mod tests;
 
 use std::sync::Arc;
 
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
+use crate::shared_map::SharedMap;
+use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use any::{AnyGroup, GroupType};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};

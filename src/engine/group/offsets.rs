@@ -1,8 +1,8 @@
 //! A group's rules for offsets: which client may commit them, and when they expire or may be deleted.
 
 use super::{CONSUMER, Group, GroupStep, State};
-use crate::engine::fields::Reader;
-use crate::engine::{MemberClaim, Now, Refusal, SortedSet, TopicName};
+use crate::fields::Reader;
+use crate::{MemberClaim, Now, Refusal, SortedSet, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subscription {

@@ -7,7 +7,7 @@ use super::{
     Completing, DepartureReason, Elected, Group, GroupStep, JoinReply, JoinWait, JoinedMember, Parked, Preparing,
     State, SyncBarrier, SyncReply,
 };
-use crate::engine::{MemberId, Now, Refusal, ReplyTo};
+use crate::{MemberId, Now, Refusal, ReplyTo};
 
 /// The minimum wait for static members when none has rejoined. Their rebalance timeout may be 0, and the coordinator
 /// would then spin until their sessions expire.

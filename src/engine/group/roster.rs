@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{InstanceId, MemberId, SortedMap, SortedSet, TopicName};
+use crate::shared_map::SharedMap;
+use crate::{InstanceId, MemberId, SortedMap, SortedSet, TopicName};
 
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -17,8 +17,8 @@ use bytes::Bytes;
 
 use super::Member;
 use super::roster::Members;
-use crate::engine::fields::{Reader, Writer};
-use crate::engine::{InstanceId, MemberId};
+use crate::fields::{Reader, Writer};
+use crate::{InstanceId, MemberId};
 
 const VERSION: u8 = 1;
 

@@ -5,11 +5,9 @@ use std::ops::RangeInclusive;
 
 use super::GroupConfig;
 use super::share::letters::{COPY_CONFIG, LetterConfig, TOPIC_CONFIG};
-use crate::engine::catalog::{
-    AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
-};
-use crate::engine::fetch::Isolation;
-use crate::engine::{Refusal, SortedMap};
+use crate::catalog::{AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
+use crate::fetch::Isolation;
+use crate::{Refusal, SortedMap};
 
 /// The values in effect for a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Elected, Group, GroupStep, Stable, State, SyncReply, SyncRequest};
-use crate::engine::{MemberId, Now, Refusal, ReplyTo};
+use crate::{MemberId, Now, Refusal, ReplyTo};
 
 impl Group {
     /// Handles SyncGroup. The leader's request makes the group Stable and replies to all parked members. Those replies

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::engine::{Offset, TopicId};
+use crate::{Offset, TopicId};
 
 /// A log's leader epochs with their start offsets. Both are strictly increasing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

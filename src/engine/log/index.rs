@@ -1,7 +1,7 @@
 //! The entries of a segment's index files, and a binary search over them. All but `.gaps` have Kafka's format.
 
-use crate::engine::Offset;
-use crate::engine::partition::Aborted;
+use crate::Offset;
+use crate::partition::Aborted;
 
 /// One fixed-size entry of an index file.
 pub trait Entry: Copy + Send + Sync {

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use crate::engine::batch::Header;
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Outcome, Producer, SortedMap};
+use crate::batch::Header;
+use crate::partition::Aborted;
+use crate::{Offset, Outcome, Producer, SortedMap};
 
 /// A stored batch without its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Decides which segments retention deletes (T-543).
 
-use crate::engine::Offset;
-use crate::engine::catalog::LogSettings;
+use crate::Offset;
+use crate::catalog::LogSettings;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {

@@ -3,8 +3,8 @@
 //! The checksum covers neither the base offset nor the leader epoch, so a stale batch at the wrong position passes it.
 //! The scan therefore also checks that offsets and epochs are continuous.
 
-use crate::engine::Offset;
-use crate::engine::batch::{self, HEADER_BYTES, Header};
+use crate::Offset;
+use crate::batch::{self, HEADER_BYTES, Header};
 
 /// The continuity requirements for the next batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

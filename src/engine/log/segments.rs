@@ -1,9 +1,9 @@
 //! File names, segment rolling and the placement of index entries.
 
-use crate::engine::batch::Header;
-use crate::engine::catalog::LogSettings;
-use crate::engine::log::index::{OffsetEntry, TimeEntry};
-use crate::engine::{Offset, PartitionId};
+use crate::batch::Header;
+use crate::catalog::LogSettings;
+use crate::log::index::{OffsetEntry, TimeEntry};
+use crate::{Offset, PartitionId};
 
 /// Index positions are `int32`, so this limit overrides `segment.bytes`.
 pub const MAX_SEGMENT_BYTES: u64 = 2_147_483_647;

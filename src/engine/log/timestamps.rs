@@ -1,8 +1,8 @@
 //! Searches a batch by timestamp.
 
-use crate::engine::Offset;
-use crate::engine::batch::records::records;
-use crate::engine::batch::{CodecBudget, Header, RecordsError};
+use crate::Offset;
+use crate::batch::records::records;
+use crate::batch::{CodecBudget, Header, RecordsError};
 
 /// Returns the timestamp and offset of the first record with a timestamp of at least `wanted` and an offset of at least
 /// `from` (T-526, F-763). Fails if the batch cannot be read that far within `budget`.

@@ -7,8 +7,8 @@
 use super::Partition;
 use super::open::Aborted;
 use super::producers::{ProducerEntry, TxnProtocol};
-use crate::engine::sorted::Entry;
-use crate::engine::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
+use crate::sorted::Entry;
+use crate::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
 /// AddPartitionsToTxn (T-381 to T-383).

@@ -22,9 +22,9 @@ use markers::Grants;
 use open::OpenTxns;
 use producers::{ProducerEntry, Producers};
 
-use crate::engine::batch::{Header, marker};
-use crate::engine::compaction::LastWrite;
-use crate::engine::{Epoch, Now, Offset, SortedMap};
+use crate::batch::{Header, marker};
+use crate::compaction::LastWrite;
+use crate::{Epoch, Now, Offset, SortedMap};
 
 /// One partition's state, without its records. The methods are grouped by job:
 ///

@@ -1,6 +1,6 @@
 //! The transactions that are open on a partition, in the order in which they hold back the last stable offset.
 
-use crate::engine::{Offset, Producer, SortedMap};
+use crate::{Offset, Producer, SortedMap};
 
 /// A transaction that has records in this partition and no marker yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,7 +7,7 @@
 //!
 //! - The batch is transactional, but the partition is not in an open transaction of its producer. AddPartitionsToTxn
 //!   was not sent, or the producer has ended the transaction. `check_grant` finds no grant, the broker asks the
-//!   coordinator, and [`Txn::may_write`](crate::engine::txn::Txn::may_write) refuses. This is the usual cause.
+//!   coordinator, and [`Txn::may_write`](crate::txn::Txn::may_write) refuses. This is the usual cause.
 //! - The batch is not transactional, but its producer has an open transaction here (`check_writer`).
 //! - ACLs are enforced, and a non-transactional batch uses a transactional producer's id (`check_ownership`).
 //!
@@ -25,9 +25,9 @@ use super::Partition;
 use super::markers::{GrantEntry, GrantState};
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::PendingRetries;
-use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
+use crate::batch::{Header, add_sequence};
 use crate::known_bugs::{Bug, is_in};
+use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
 
 /// A batch that may be acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
-use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now, Offset, SortedMap};
+use crate::batch::{Header, add_sequence};
+use crate::{Epoch, Now, Offset, SortedMap};
 
 /// The number of batches per producer that are kept to detect duplicates (T-350).
 pub const RETAINED_BATCHES: usize = 5;

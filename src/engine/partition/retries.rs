@@ -10,8 +10,8 @@
 use std::cmp::Ordering;
 
 use super::RETAINED_BATCHES;
-use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now, SortedMap};
+use crate::batch::{Header, add_sequence};
+use crate::{Epoch, Now, SortedMap};
 
 const MAX_PRODUCERS: usize = 1000;
 

@@ -7,8 +7,8 @@
 use super::Partition;
 use super::open::OpenTxns;
 use super::producers::{ProducerEntry, Producers, RetainedBatch};
-use crate::engine::fields::Reader;
-use crate::engine::{Now, Offset, Producer};
+use crate::fields::Reader;
+use crate::{Now, Offset, Producer};
 
 const VERSION: i16 = 1;
 const ENTRY_BYTES: usize = 46;

@@ -5,8 +5,8 @@
 mod replay;
 
 use super::*;
-use crate::engine::batch::samples;
-use crate::engine::{Outcome, Producer, Refusal, TransactionalId};
+use crate::batch::samples;
+use crate::{Outcome, Producer, Refusal, TransactionalId};
 
 /// The producer id that most rows use.
 const P: i64 = 1000;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub use requests::{EntityFilter, QuotaChange, QuotaError};
 pub use usage::Usage;
 
-use crate::engine::shared_map::SharedMap;
+use crate::shared_map::SharedMap;
 
 /// The most entities that can have quotas.
 pub const MAX_ENTITIES: usize = 10_000;

@@ -1,7 +1,7 @@
 //! Validates the entries of AlterClientQuotas and the filter of DescribeClientQuotas.
 
 use super::{Direction, Entity, Name, Rates};
-use crate::engine::{Refusal, SortedMap, SortedSet};
+use crate::{Refusal, SortedMap, SortedSet};
 
 pub(super) const USER: &str = "user";
 pub(super) const CLIENT_ID: &str = "client-id";

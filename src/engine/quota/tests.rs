@@ -1,7 +1,7 @@
 use super::usage::MAX_ACCOUNTS;
 use super::*;
-use crate::engine::Refusal::{self, InvalidRequest, PolicyViolation, UnsupportedVersion};
-use crate::engine::coordinator::CoordinatorState;
+use crate::Refusal::{self, InvalidRequest, PolicyViolation, UnsupportedVersion};
+use crate::coordinator::CoordinatorState;
 
 const PRODUCE: &str = "producer_byte_rate";
 const FETCH: &str = "consumer_byte_rate";

@@ -1,6 +1,6 @@
 //! Measures what clients send and receive against their quotas, and computes throttle times.
 
-use crate::engine::{SortedMap, SortedSet};
+use crate::{SortedMap, SortedSet};
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
 const NS_PER_MS: i128 = 1_000_000;

@@ -12,9 +12,9 @@
 //! and after a crash, and repeating the work is harmless.
 
 use super::{LAST_EPOCH, Ongoing, Txn, TxnState};
-use crate::engine::coordinator::offsets::{OffsetKey, StoredOffset};
-use crate::engine::partition::{MarkerRequest, TxnProtocol};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
+use crate::coordinator::offsets::{OffsetKey, StoredOffset};
+use crate::partition::{MarkerRequest, TxnProtocol};
+use crate::{Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Why a transaction ends. The variant names appear in log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

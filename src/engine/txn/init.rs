@@ -2,7 +2,7 @@
 //! T-149).
 
 use super::{LAST_EPOCH, Txn, TxnState};
-use crate::engine::{Now, Producer, Refusal};
+use crate::{Now, Producer, Refusal};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InitRequest {

@@ -15,7 +15,7 @@ pub mod init;
 
 use std::sync::{Arc, LazyLock};
 
-use crate::engine::{
+use crate::{
     Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
 

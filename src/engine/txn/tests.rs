@@ -9,7 +9,7 @@ use super::end::{
 };
 use super::init::{InitRequest, InitStep, check_timeout, expected_producer, init};
 use super::*;
-use crate::engine::txn::end::Resolution;
+use crate::txn::end::Resolution;
 
 const P: i64 = 7;
 const FRESH: i64 = 900;

@@ -4,14 +4,15 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::access::Operation;
+use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_runtime::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
+
 use super::Ops;
 use super::routes::{Call, Right, Route, RouteResult, ok, post};
-use crate::engine::access::Operation;
-use crate::engine::log::epochs::topic_id_text;
-use crate::http::ApiError;
-use crate::http::query::{Parameter, Query, decoded};
-use crate::http::v1::{Requester, SHUTTING_DOWN};
-use crate::runtime::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
+use crate::ApiError;
+use crate::query::{Parameter, Query, decoded};
+use crate::v1::{Requester, SHUTTING_DOWN};
 
 /// Kafka has no such request, so a backup needs Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] =

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::access::Operation;
+use oncelog_engine::client_metrics::Report;
+use oncelog_engine::{Refusal, SortedMap, sort_by};
+use oncelog_wire::otlp::{self, SampleKind};
+
 use super::State;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
-use crate::engine::access::Operation;
-use crate::engine::client_metrics::Report;
-use crate::engine::{Refusal, SortedMap, sort_by};
-use crate::http::ApiError;
-use crate::http::v1::Page;
-use crate::wire::otlp::{self, SampleKind};
+use crate::ApiError;
+use crate::v1::Page;
 
 pub(super) const ROUTES: &[Route] = &[
     get("/v1/client-metrics", Right::OnCluster(Operation::Describe), |call| Box::pin(list(call))),

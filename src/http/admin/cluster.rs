@@ -3,12 +3,13 @@
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::access::Operation;
+use oncelog_runtime::cluster::{Description, Leadership};
+
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
-use crate::engine::access::Operation;
-use crate::http::ApiError;
-use crate::http::response::json;
-use crate::http::v1::{Requester, SHUTTING_DOWN};
-use crate::runtime::cluster::{Description, Leadership};
+use crate::ApiError;
+use crate::response::json;
+use crate::v1::{Requester, SHUTTING_DOWN};
 
 pub(super) const ROUTES: &[Route] = &[
     get("/v1/cluster", Right::OnCluster(Operation::Describe), |call| Box::pin(describe(call))),
@@ -63,7 +64,7 @@ pub struct Upgrade {
 }
 
 impl ClusterView {
-    pub(crate) fn of(leadership: &Leadership) -> Self {
+    pub fn of(leadership: &Leadership) -> Self {
         let member = |member: &Description| {
             let listeners = member.contact.iter().flat_map(|contact| &contact.listeners);
             MemberView {

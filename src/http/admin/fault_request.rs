@@ -1,10 +1,11 @@
 //! Parses the requests of `/v1/faults/…`.
 
-use crate::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
-use crate::engine::TransactionalId;
-use crate::http::query::Query;
-use crate::runtime::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
-use crate::wire::{Api, codes};
+use oncelog_broker::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
+use oncelog_engine::TransactionalId;
+use oncelog_runtime::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
+use oncelog_wire::{Api, codes};
+
+use crate::query::Query;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FaultRequest {

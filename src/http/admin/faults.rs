@@ -2,18 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::access::Operation;
+use oncelog_engine::{Now, TransactionalId};
+use oncelog_metrics::FaultKind;
+use oncelog_runtime::declared::planned;
+use oncelog_runtime::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
+use oncelog_wire::{Api, codes};
+
 use super::fault_request::FaultRequest;
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
 use super::transactions::unavailable;
 use super::{Ops, State};
-use crate::engine::access::Operation;
-use crate::engine::{Now, TransactionalId};
-use crate::http::ApiError;
-use crate::http::v1::{ActionReport, OpsError, Page, Requester};
-use crate::metrics::FaultKind;
-use crate::runtime::declared::planned;
-use crate::runtime::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
-use crate::wire::{Api, codes};
+use crate::ApiError;
+use crate::v1::{ActionReport, OpsError, Page, Requester};
 
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] = &[

@@ -7,21 +7,22 @@ use base64::prelude::BASE64_STANDARD;
 use hyper::header::HeaderMap;
 use hyper::{Method, Request, StatusCode};
 
-use crate::auth::tls::Acceptor;
-use crate::auth::{Passwords, same_secret};
-use crate::config::{self, AdminAuth, ClientAuth, Config, Listener, Tls};
-use crate::engine::access::{Access, Permissions, Policy, Principal};
-use crate::http::ApiError;
-use crate::http::attempts::Attempts;
-use crate::http::caller::{Caller, Identity};
-use crate::http::connections::Remote;
-use crate::http::origin::{has_local_peer, has_own_host, header, is_from_browser, is_from_other_page, is_loopback};
-use crate::runtime::access::policy_of;
-use crate::runtime::broker::Broker;
+use oncelog_auth::tls::Acceptor;
+use oncelog_auth::{Passwords, same_secret};
+use oncelog_config::{AdminAuth, ClientAuth, Config, Listener, Tls};
+use oncelog_engine::access::{Access, Permissions, Policy, Principal};
+use oncelog_runtime::access::policy_of;
+use oncelog_runtime::broker::Broker;
+
+use crate::ApiError;
+use crate::attempts::Attempts;
+use crate::caller::{Caller, Identity};
+use crate::connections::Remote;
+use crate::origin::{has_local_peer, has_own_host, header, is_from_browser, is_from_other_page, is_loopback};
 
 /// The admin port's TLS and authentication.
-pub(crate) struct Gate {
-    pub(super) settings: config::Admin,
+pub struct Gate {
+    pub(super) settings: oncelog_config::Admin,
     pub(super) tls: Option<Arc<Acceptor>>,
     requires: Requirement,
     access: Box<dyn Fn() -> Option<Arc<Access>> + Send + Sync>,
@@ -56,12 +57,12 @@ impl Requirement {
 
 impl Gate {
     /// Without a broker there are neither users nor ACLs, and only the token is accepted.
-    pub(crate) fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
+    pub fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
         Self::with_users(config, tls, move || broker.as_ref().map(|broker| broker.access()))
     }
 
     /// `access` returns the current users and ACLs, if there are any yet.
-    pub(crate) fn with_users(
+    pub fn with_users(
         config: &Config,
         tls: Option<Arc<Acceptor>>,
         access: impl Fn() -> Option<Arc<Access>> + Send + Sync + 'static,

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
+use oncelog_metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
+use oncelog_runtime::messages::CoordinatorGauges;
+use oncelog_runtime::partition::published::{Availability, Published};
+
 use super::Ops;
-use crate::engine::{Offset, PartitionId, SortedMap, TopicName};
-use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
-use crate::runtime::messages::CoordinatorGauges;
-use crate::runtime::partition::published::{Availability, Published};
 
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;

@@ -2,13 +2,13 @@
 
 use hyper::StatusCode;
 
+use oncelog_engine::access::Operation;
+use oncelog_runtime::readiness::Readiness;
+
 use super::State;
 use super::routes::{Endpoint, Route};
-use crate::engine::access::Operation;
-use crate::http::Caller;
-use crate::http::response::{FullResponse, build_response, text};
-use crate::metrics;
-use crate::runtime::readiness::Readiness;
+use crate::Caller;
+use crate::response::{FullResponse, build_response, text};
 
 pub(super) const ROUTES: &[Route] = &[
     Route { method: "GET", path: "/livez", target: Endpoint::Live },
@@ -16,15 +16,13 @@ pub(super) const ROUTES: &[Route] = &[
     Route { method: "GET", path: "/metrics", target: Endpoint::Metrics },
 ];
 
-impl Readiness {
-    /// Reasons name partitions and paths, so they need the right of DescribeLogDirs.
-    pub(crate) fn redacted_for(mut self, caller: Option<&Caller>) -> Self {
-        if !self.reasons.is_empty() && !caller.is_some_and(|caller| caller.may_on_cluster(Operation::Describe)) {
-            self.reasons =
-                vec!["the broker needs attention; the reasons need the right Describe on the cluster".to_owned()];
-        }
-        self
+/// Reasons name partitions and paths, so they need the right of DescribeLogDirs.
+pub(crate) fn redacted(mut readiness: Readiness, caller: Option<&Caller>) -> Readiness {
+    if !readiness.reasons.is_empty() && !caller.is_some_and(|caller| caller.may_on_cluster(Operation::Describe)) {
+        readiness.reasons =
+            vec!["the broker needs attention; the reasons need the right Describe on the cluster".to_owned()];
     }
+    readiness
 }
 
 /// Liveness depends on nothing else, because a broker must not be restarted for not being ready.
@@ -39,7 +37,7 @@ pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
         State::Waiting { member: Some((membership, keys)), .. } => membership.readiness().with_warning(keys.problem()),
         State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
     };
-    let readiness = readiness.redacted_for(caller);
+    let readiness = redacted(readiness, caller);
     let (status, first) =
         if readiness.ready { (StatusCode::OK, "ready\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "not ready\n") };
     let reasons = readiness.reasons.iter().flat_map(|reason| ["- ", reason, "\n"]);
@@ -58,7 +56,7 @@ pub(super) async fn scrape(state: &State) -> FullResponse {
         }
     };
     match rendered {
-        Ok(body) => build_response(StatusCode::OK, metrics::CONTENT_TYPE, body),
+        Ok(body) => build_response(StatusCode::OK, oncelog_metrics::CONTENT_TYPE, body),
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("metrics cannot be rendered: {error}\n")),
     }
 }

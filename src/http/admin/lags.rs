@@ -7,14 +7,15 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::groups::{AssignmentMode, GroupTopics};
+use oncelog_engine::coordinator::offsets::VisibleOffset;
+use oncelog_engine::fetch::Isolation;
+use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
+use oncelog_metrics::{GroupGauges, GroupLag};
+use oncelog_runtime::log_ends::LogEnds;
+
 use super::Ops;
-use crate::engine::catalog::Catalog;
-use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
-use crate::engine::coordinator::offsets::VisibleOffset;
-use crate::engine::fetch::Isolation;
-use crate::engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
-use crate::metrics::{GroupGauges, GroupLag};
-use crate::runtime::log_ends::LogEnds;
 
 /// A group without members counts as active for this long after its last commit.
 const ACTIVE_MS: i64 = 600_000;
@@ -47,7 +48,7 @@ impl Default for EndsCache {
 }
 
 /// Opens the queued partitions, a few at a time, until `stop` becomes true.
-pub(crate) async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+pub async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
     let mut queued = ops.ends_cache.queued.subscribe();
     loop {
         let batch: Vec<PartitionId> = tokio::select! {
@@ -111,7 +112,7 @@ impl Ops {
 
     /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
     /// the background.
-    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
+    pub async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
         let mut ends = self.known_ends(&parts);
         let unknown = |ends: &SortedMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
             parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
@@ -134,7 +135,7 @@ impl Ops {
     }
 
     /// Queues partitions to be opened in the background.
-    pub(crate) fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
+    pub fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
         self.ends_cache.queued.send_modify(|queued| queued.extend(parts));
     }
 
@@ -202,9 +203,10 @@ pub(crate) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::TopicId;
+    use oncelog_engine::catalog::{Topic, TopicSettings};
+
     use super::*;
-    use crate::engine::TopicId;
-    use crate::engine::catalog::{Topic, TopicSettings};
 
     fn catalog() -> Catalog {
         let topic = |n: u8, name: &str, parts: &[i64]| Topic {

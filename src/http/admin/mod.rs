@@ -26,15 +26,17 @@ use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
+use oncelog_auth::KeyStatus;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::Membership;
+
 use super::connections::{self, Listening, Remote};
 use super::response::FullResponse;
-use crate::auth::KeyStatus;
-use crate::metrics::Metrics;
-use crate::runtime::cluster::Membership;
-pub(crate) use gate::Gate;
-pub(crate) use lags::open_queued_partitions;
-pub(crate) use ops::Ops;
-pub(crate) use watchdog::watch_open_transactions;
+pub use gate::Gate;
+pub(crate) use health::redacted;
+pub use lags::open_queued_partitions;
+pub use ops::Ops;
+pub use watchdog::watch_open_transactions;
 
 /// Further connections wait in the listen backlog.
 pub(super) const MAX_CONNECTIONS: usize = 64;
@@ -42,7 +44,7 @@ pub(super) const READ_ONLY: &str = "the admin port only reads: admin.read_only i
 
 /// What is behind the port.
 #[derive(Clone)]
-pub(crate) enum State {
+pub enum State {
     Running(Arc<Ops>),
     /// There is no broker until its data directory is back, or until it leads its cluster.
     Waiting {
@@ -53,9 +55,9 @@ pub(crate) enum State {
     },
 }
 
-pub(crate) struct Port {
-    pub(crate) state: State,
-    pub(crate) gate: Gate,
+pub struct Port {
+    pub state: State,
+    pub gate: Gate,
 }
 
 impl Port {
@@ -82,7 +84,7 @@ impl Port {
 }
 
 /// Serves until `stop` becomes true, then waits briefly for running requests.
-pub(crate) async fn serve(listener: TcpListener, state: State, gate: Gate, stop: watch::Receiver<bool>) {
+pub async fn serve(listener: TcpListener, state: State, gate: Gate, stop: watch::Receiver<bool>) {
     let port = Arc::new(Port { state, gate });
     let listening = port.listening(listener);
     connections::serve(

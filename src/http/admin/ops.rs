@@ -4,18 +4,19 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_auth::KeyStatus;
+use oncelog_broker::telemetry::Traces;
+use oncelog_config::{Config, ListenerName};
+use oncelog_engine::access::Operation;
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::history::History;
+use oncelog_runtime::readiness::Readiness;
+
 use super::State;
 use super::lags::EndsCache;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
-use crate::auth::KeyStatus;
-use crate::config::{Config, ListenerName};
-use crate::engine::access::Operation;
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::http::v1::ListenerView;
-use crate::runtime::broker::Broker;
-use crate::runtime::history::History;
-use crate::runtime::readiness::Readiness;
-use crate::telemetry::Traces;
+use crate::v1::ListenerView;
 
 pub(super) const ROUTES: &[Route] =
     &[get("/v1/listeners", Right::OnCluster(Operation::DescribeConfigs), |call| Box::pin(listeners(call)))];
@@ -29,23 +30,23 @@ async fn listeners(call: Call) -> RouteResult {
 
 /// The methods are grouped by job. A scrape calls `gauges` and then `lags`. `transactions`, `faults` and `backup` serve
 /// their routes, and `watchdog` runs on a timer.
-pub(crate) struct Ops {
-    pub(crate) broker: Arc<Broker>,
-    pub(crate) config: Arc<Config>,
+pub struct Ops {
+    pub broker: Arc<Broker>,
+    pub config: Arc<Config>,
     /// The port that each listener is bound to.
-    pub(crate) bound: Vec<(ListenerName, u16)>,
+    pub bound: Vec<(ListenerName, u16)>,
     pub(super) traces: Option<Arc<Traces>>,
-    pub(crate) started_wall_ms: i64,
+    pub started_wall_ms: i64,
     /// The high watermarks at the last scrape.
     pub(super) last_high_watermarks: Mutex<SortedMap<PartitionId, Offset>>,
     pub(super) ends_cache: EndsCache,
     /// The transactions that the console displays, or `None` if it is off.
-    pub(crate) history: Option<Arc<History>>,
-    pub(crate) token_keys: KeyStatus,
+    pub history: Option<Arc<History>>,
+    pub token_keys: KeyStatus,
 }
 
 impl Ops {
-    pub(crate) fn new(
+    pub fn new(
         broker: Arc<Broker>,
         config: Arc<Config>,
         bound: Vec<(ListenerName, u16)>,
@@ -57,11 +58,11 @@ impl Ops {
         Self { broker, config, bound, traces, started_wall_ms, last_high_watermarks, ends_cache, history, token_keys }
     }
 
-    pub(crate) fn readiness(&self) -> Readiness {
+    pub fn readiness(&self) -> Readiness {
         self.broker.readiness().with_warning(self.token_keys.problem())
     }
 
-    pub(crate) fn listeners(&self) -> Vec<ListenerView> {
+    pub fn listeners(&self) -> Vec<ListenerView> {
         let view = |(name, port): &(ListenerName, u16)| {
             let listener = self.config.listener(name)?;
             Some(ListenerView {

@@ -7,14 +7,15 @@ use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Method, Request, StatusCode};
 use serde::Serialize;
 
+use oncelog_engine::access::{Operation, ResourceType};
+
 use super::{Gate, Ops, State, backup, client_metrics, cluster, faults, health, ops, transactions, whole};
-use crate::engine::access::{Operation, ResourceType};
-use crate::http::connections::Remote;
-use crate::http::query::{Query, decoded};
-use crate::http::response::{FullResponse, json, text};
-use crate::http::router::{self, Names, NoRoute, Pending, run_detached};
-use crate::http::v1::{OpsError, Requester, SHUTTING_DOWN};
-use crate::http::{ApiError, Caller};
+use crate::connections::Remote;
+use crate::query::{Query, decoded};
+use crate::response::{FullResponse, json, text};
+use crate::router::{self, Names, NoRoute, Pending, run_detached};
+use crate::v1::{OpsError, Requester, SHUTTING_DOWN};
+use crate::{ApiError, Caller};
 
 const ROUTES: &[&[Route]] = &[
     health::ROUTES,
@@ -195,9 +196,10 @@ fn requester(request: &Request<Incoming>, caller: &Caller) -> Result<Requester, 
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::coordinator::describe::KafkaTxnState;
+
     use super::*;
-    use crate::engine::coordinator::describe::KafkaTxnState;
-    use crate::http::v1::Filter;
+    use crate::v1::Filter;
 
     #[test]
     fn addresses() {

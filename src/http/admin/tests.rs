@@ -3,22 +3,23 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
+use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
+use oncelog_engine::txn::Addition;
+use oncelog_engine::{GroupId, TransactionalId};
+use oncelog_server::Dependencies;
+
 use super::*;
-use crate::config::{Config, ConsoleBind, HostPort, ListenerName};
-use crate::engine::txn::Addition;
-use crate::engine::{GroupId, TransactionalId};
-use crate::http::admin_client::AdminPort;
-use crate::http::connections::MAX_HEAD_BYTES;
-use crate::http::v1::ActionReport;
-use crate::http::{console, probe};
-use crate::server::{self, Dependencies};
+use crate::admin_client::AdminPort;
+use crate::connections::MAX_HEAD_BYTES;
+use crate::v1::ActionReport;
+use crate::{console, probe};
 
 const OPERATOR: &str = "Host: x\r\nConnection: close\r\nX-Oncelog-Operator:  ada \r\nContent-Length: 0\r\n\r\n";
 
 /// A broker in which `a/b` and `b` have a transaction open, and `idle` has none.
 struct TestBroker {
     ops: Arc<Ops>,
-    running: server::Running,
+    running: oncelog_server::Running,
     _dir: TempDir,
 }
 
@@ -31,7 +32,7 @@ impl TestBroker {
         config.console.bind = ConsoleBind::Off;
         config.storage.reserve_bytes = 0;
         config.faults.enabled = has_faults;
-        let running = server::start(config.clone(), Dependencies::real(&config)).await.unwrap();
+        let running = oncelog_server::start(config.clone(), Dependencies::real(&config)).await.unwrap();
         let broker = Arc::clone(&running.broker);
         for name in ["a/b", "b", "idle"] {
             let id = TransactionalId::from(name);

@@ -2,23 +2,24 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::access::{Operation, Permissions, ResourceType};
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::clients::LastClient;
+use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId, sort_by_key};
+use oncelog_metrics::{FencingReason, OperatorAction};
+use oncelog_runtime::history::PastFencing;
+use oncelog_runtime::partition::published::{OldestOpen, Published};
+
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
-use crate::engine::access::{Operation, Permissions, ResourceType};
-use crate::engine::catalog::Catalog;
-use crate::engine::coordinator::clients::LastClient;
-use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
-use crate::engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId, sort_by_key};
-use crate::http::response::json;
-use crate::http::v1::{
+use crate::response::json;
+use crate::v1::{
     Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
     TakenOver, TopicPartition, Transaction,
 };
-use crate::http::{ApiError, Caller, rights};
-use crate::metrics::{FencingReason, OperatorAction};
-use crate::runtime::history::PastFencing;
-use crate::runtime::partition::published::{OldestOpen, Published};
+use crate::{ApiError, Caller, rights};
 
 /// The maximum number of blocked partitions that are listed. The others are only counted.
 const MAX_BLOCKED_LISTED: usize = 1_000;
@@ -54,11 +55,7 @@ async fn blocked(call: Call) -> RouteResult {
 
 impl Ops {
     /// Lists transactional ids, with the oldest open transaction first.
-    pub(crate) async fn list_transactions(
-        &self,
-        filter: Filter,
-        caller: &Caller,
-    ) -> Result<Page<Transaction>, ApiError> {
+    pub async fn list_transactions(&self, filter: Filter, caller: &Caller) -> Result<Page<Transaction>, ApiError> {
         let Filter { states, prefix, open_longer_than_ms, limit } = filter;
         let find =
             TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
@@ -76,7 +73,7 @@ impl Ops {
         ApiError::unavailable(why.unwrap_or(SHUTTING_DOWN))
     }
 
-    pub(crate) async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
+    pub async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
         let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
@@ -103,7 +100,7 @@ impl Ops {
     }
 
     /// Lists the partitions whose `read_committed` consumers are blocked, with the longest blocked first.
-    pub(crate) async fn blocked(&self, caller: &Caller) -> Result<Page<BlockedPartition>, ApiError> {
+    pub async fn blocked(&self, caller: &Caller) -> Result<Page<BlockedPartition>, ApiError> {
         self.blocked_partitions(&caller.permissions).await.ok_or_else(|| self.no_reply_error(caller))
     }
 
@@ -165,7 +162,7 @@ impl Ops {
 
     /// Executes the action, and writes it and its result to the audit log. The future must run to completion even if
     /// the client disconnects.
-    pub(crate) async fn execute_action(
+    pub async fn execute_action(
         &self,
         action: Action,
         id: String,
@@ -226,7 +223,7 @@ impl Ops {
         Ok(acted)
     }
 
-    pub(crate) fn max_timeout_ms(&self) -> i32 {
+    pub fn max_timeout_ms(&self) -> i32 {
         i32::try_from(self.config.transactions.max_timeout_ms).unwrap_or(i32::MAX)
     }
 

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use oncelog_engine::access::Permissions;
+use oncelog_engine::{Offset, PartitionId, SortedSet};
+
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
-use crate::engine::access::Permissions;
-use crate::engine::{Offset, PartitionId, SortedSet};
-use crate::http::v1::BlockedPartition;
+use crate::v1::BlockedPartition;
 
 /// How long consumers may be blocked before a warning is logged.
 const BLOCKED_WARNING_MS: i64 = 30_000;
@@ -25,7 +26,7 @@ type Hold = (PartitionId, Offset);
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Checks periodically until `stop` becomes true.
-pub(crate) async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+pub async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
     let (mut late, mut held) = (SortedSet::new(), SortedSet::new());
     loop {
         tokio::select! {
@@ -114,17 +115,18 @@ fn log_partition(blocked: &BlockedPartition) {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_clock::Clock;
+    use oncelog_config::{Config, HostPort, ListenerName};
+    use oncelog_engine::batch::Header;
+    use oncelog_engine::batch::check::TimestampType;
+    use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+    use oncelog_engine::catalog::{CreateTopic, Creator};
+    use oncelog_engine::txn::Addition;
+    use oncelog_engine::{Producer, TransactionalId};
+    use oncelog_runtime::broker::{Batch, Broker};
+    use oncelog_server::{Dependencies, start};
+
     use super::*;
-    use crate::clock::Clock;
-    use crate::config::{Config, HostPort, ListenerName};
-    use crate::engine::batch::Header;
-    use crate::engine::batch::check::TimestampType;
-    use crate::engine::batch::samples::{Entry, assemble, encode, header};
-    use crate::engine::catalog::{CreateTopic, Creator};
-    use crate::engine::txn::Addition;
-    use crate::engine::{Producer, TransactionalId};
-    use crate::runtime::broker::{Batch, Broker};
-    use crate::server::{Dependencies, start};
 
     fn batch(producer: Producer, id: &TransactionalId) -> Batch {
         let written = Header {
@@ -137,7 +139,7 @@ mod tests {
         let bytes = assemble(&written, &encode(&[Entry::default()]));
         let header = Header::read(&bytes).unwrap();
         Batch {
-            protocol: crate::engine::partition::TxnProtocol::Classic,
+            protocol: oncelog_engine::partition::TxnProtocol::Classic,
             header,
             bytes: bytes.into(),
             id: Some(id.clone()),

@@ -3,16 +3,17 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::{Offset, Outcome, PartitionId, Refusal, sort_by};
+use oncelog_runtime::futures::blocking;
+use oncelog_runtime::history::{InPartition, Timeline};
+
 use super::Ops;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use super::transactions::{is_visible, named};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::{Offset, Outcome, PartitionId, Refusal, sort_by};
-use crate::http::query::Query;
-use crate::http::v1::{SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
-use crate::http::{ApiError, Caller};
-use crate::runtime::futures::blocking;
-use crate::runtime::history::{InPartition, Timeline};
+use crate::query::Query;
+use crate::v1::{SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
+use crate::{ApiError, Caller};
 
 /// The most batch headers that one request reads.
 const MAX_HEADS: usize = 8_192;
@@ -28,14 +29,14 @@ async fn show(call: Call) -> RouteResult {
     ok(&call.ops()?.whole_transaction(record, &call.caller).await?)
 }
 
-pub(crate) struct RecordName {
+pub struct RecordName {
     topic: String,
     partition: i32,
     offset: Offset,
 }
 
 impl RecordName {
-    pub(in crate::http) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
+    pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
         let wrong = || ApiError::invalid("Name a record with topic, partition and offset.");
         let mut take = |name| query.take(name).map_err(ApiError::invalid)?.ok_or_else(wrong);
         let (topic, partition, offset) = (take("topic")?, take("partition")?.parse(), take("offset")?.parse());
@@ -45,7 +46,7 @@ impl RecordName {
 
 impl Ops {
     /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917).
-    pub(crate) async fn whole_transaction(
+    pub async fn whole_transaction(
         self: &Arc<Self>,
         record: RecordName,
         caller: &Caller,

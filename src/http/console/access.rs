@@ -5,18 +5,19 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::parameters::Listing;
-use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
-use super::{ApiError, ApiResult, Console};
-use crate::auth::scram::{DEFAULT_ITERATIONS, credential};
-use crate::config::DeclaredAcl;
-use crate::engine::access::{
+use oncelog_auth::scram::{DEFAULT_ITERATIONS, credential};
+use oncelog_config::DeclaredAcl;
+use oncelog_engine::access::{
     AccessError, Acl, AclFilter, CredentialChange, Operation, PatternType, Permission, Principal, ResourceType,
     ScramMechanism,
 };
-use crate::engine::{Refusal, SortedMap};
-use crate::http::caller::resource_words;
-use crate::runtime::audit::Author;
+use oncelog_engine::{Refusal, SortedMap};
+use oncelog_runtime::audit::Author;
+
+use super::parameters::Listing;
+use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
+use super::{ApiError, ApiResult, Console};
+use crate::caller::resource_words;
 
 const MAX_PASSWORD_BYTES: usize = 1_024;
 

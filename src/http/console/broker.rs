@@ -3,16 +3,17 @@
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
+use oncelog_engine::access::{CLUSTER, Operation, ResourceType};
+use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnFilter};
+use oncelog_runtime::cluster::Leadership;
+use oncelog_wire::Api;
+
 use super::routes::{FILTERED, ReadRoute, get, read};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::engine::access::{CLUSTER, Operation, ResourceType};
-use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
-use crate::http::Caller;
-use crate::http::admin::cluster::ClusterView;
-use crate::http::admin::gauges::holds_back;
-use crate::http::admin::transactions::is_visible;
-use crate::runtime::cluster::Leadership;
-use crate::wire::Api;
+use crate::Caller;
+use crate::admin::cluster::ClusterView;
+use crate::admin::gauges::holds_back;
+use crate::admin::transactions::is_visible;
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/broker", |console, caller, _, _| read(FILTERED, console.get_broker(caller))),
@@ -50,7 +51,7 @@ fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) 
 impl Console {
     async fn get_broker(&self, caller: &Caller) -> ApiResult {
         let (config, identity) = (&self.ops.config, self.broker.identity());
-        let readiness = self.ops.readiness().redacted_for(Some(caller));
+        let readiness = crate::admin::redacted(self.ops.readiness(), Some(caller));
         let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
         let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
         let counts = if caller.is_unrestricted() { self.totals().await? } else { self.visible_totals(caller).await? };
@@ -67,13 +68,13 @@ impl Console {
             })
         });
         let listeners: Value = listeners.collect();
-        let offer = crate::api::offer(config, "");
+        let offer = oncelog_broker::api::offer(config, "");
         let api =
             |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(offer) });
         self.reply(json!({
             "version": env!("CARGO_PKG_VERSION"),
-            "revision": option_env!("ONCELOG_REVISION").unwrap_or("unknown"),
-            "rustc": env!("BUILT_WITH_RUSTC"),
+            "revision": config.build.revision,
+            "rustc": config.build.rustc,
             "cluster_id": identity.cluster_id,
             "node_id": identity.node_id,
             "started_unix_ms": self.ops.started_wall_ms,

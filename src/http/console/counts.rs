@@ -7,11 +7,12 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::log::outline::RecordCount;
+use oncelog_engine::{PartitionId, Refusal, SortedMap};
+use oncelog_runtime::broker::Readable;
+
 use super::Console;
-use crate::engine::catalog::Topic;
-use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartitionId, Refusal, SortedMap};
-use crate::runtime::broker::Readable;
 
 const HEADS: usize = 1_024;
 /// How long a request counts before it responds, and how long the background task counts between two pauses.

@@ -11,19 +11,20 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
+use oncelog_engine::access::Operation;
+use oncelog_engine::batch::RecordsError;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_payload::{Decoder, Search, csv, json_line};
+use oncelog_runtime::broker::Readable;
+use oncelog_runtime::readable::whole_bounds;
+
 use super::parameters::{Rows, Start};
 use super::routes::{ReadRoute, get, read};
 use super::stream::Piece;
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::engine::access::Operation;
-use crate::engine::batch::RecordsError;
-use crate::engine::batch::contents::Contents;
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, PartitionId, Refusal};
-use crate::http::Caller;
-use crate::payload::{Decoder, Search, csv, json_line};
-use crate::runtime::broker::Readable;
-use crate::runtime::readable::whole_bounds;
+use crate::Caller;
 
 pub(super) const MAX_EXPORTS: usize = 2;
 const PIECE_BYTES: usize = 128 << 10;

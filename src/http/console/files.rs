@@ -9,7 +9,7 @@ use hyper::http::request::Parts;
 
 use super::ApiError;
 use super::port::accepts_gzip;
-use crate::http::response::{FullResponse, build_response};
+use crate::response::{FullResponse, build_response};
 
 struct File {
     path: &'static str,
@@ -49,7 +49,7 @@ fn source_file(path: &str) -> Option<Vec<u8>> {
         return None;
     }
     // Without the source tree, the embedded file is served.
-    std::fs::read_to_string(format!("{}/console/{path}", env!("CARGO_MANIFEST_DIR"))).map(String::into_bytes).ok()
+    std::fs::read_to_string(format!("{}/../../console/{path}", env!("CARGO_MANIFEST_DIR"))).map(String::into_bytes).ok()
 }
 
 fn index(request: &Parts) -> Result<FullResponse, ApiError> {

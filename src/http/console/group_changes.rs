@@ -6,18 +6,19 @@ use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use tokio::time::Instant;
 
+use oncelog_client::ClientError;
+use oncelog_client::redrive::{self, Redrive, RedriveError};
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::ResourceKind;
+use oncelog_engine::coordinator::offsets::OffsetReset;
+use oncelog_engine::{Offset, Refusal, SortedMap};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::readable::whole_bounds;
+
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
-use crate::client::ClientError;
-use crate::client::redrive::{self, Redrive, RedriveError};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::ResourceKind;
-use crate::engine::coordinator::offsets::OffsetReset;
-use crate::engine::{Offset, Refusal, SortedMap};
-use crate::http::Caller;
-use crate::runtime::audit::Author;
-use crate::runtime::readable::whole_bounds;
+use crate::Caller;
 
 /// A redrive commits what it has sent by then, so that the browser gets its answer.
 const REDRIVE_TIME: Duration = Duration::from_secs(8);

@@ -7,22 +7,23 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
+use oncelog_engine::coordinator::groups::AssignmentMode;
+use oncelog_engine::coordinator::offsets::GroupProgress;
+use oncelog_engine::group::GroupType;
+use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, sort_by, sort_by_key};
+use oncelog_runtime::log_ends::LogEnds;
+use oncelog_runtime::messages::ShareDetails;
+
 use super::parameters::Listing;
 use super::routes::{FILTERED, ReadRoute, get, read};
 use super::share_groups::{Queue, QueueJson};
 use super::{ApiError, ApiResult, Console};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{Catalog, ConfigSource, ConfigValue};
-use crate::engine::coordinator::groups::AssignmentMode;
-use crate::engine::coordinator::offsets::GroupProgress;
-use crate::engine::group::GroupType;
-use crate::engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, sort_by, sort_by_key};
-use crate::http::Caller;
-use crate::http::admin::lags::{behind, lag_of};
-use crate::http::admin::transactions::is_visible;
-use crate::http::v1::{Holder, Page};
-use crate::runtime::log_ends::LogEnds;
-use crate::runtime::messages::ShareDetails;
+use crate::Caller;
+use crate::admin::lags::{behind, lag_of};
+use crate::admin::transactions::is_visible;
+use crate::v1::{Holder, Page};
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;

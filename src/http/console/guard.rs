@@ -4,16 +4,17 @@ use hyper::header::{HeaderMap, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 
+use oncelog_config::Console;
+
 use super::ApiError;
-use crate::config::Console;
-use crate::http::caller::claimed_operator;
-use crate::http::origin::{has_own_host, header, is_from_other_page};
+use crate::caller::claimed_operator;
+use crate::origin::{has_own_host, header, is_from_other_page};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Adds the security headers of every response.
-pub(in crate::http) fn protect(headers: &mut HeaderMap) {
+pub(crate) fn protect(headers: &mut HeaderMap) {
     for (name, value) in [
         ("content-security-policy", POLICY),
         ("x-content-type-options", "nosniff"),
@@ -26,7 +27,7 @@ pub(in crate::http) fn protect(headers: &mut HeaderMap) {
 }
 
 /// Checks the host and origin of every request.
-pub(in crate::http) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
+pub(crate) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
     let host = header(&request.headers, "host").unwrap_or_default();
     if !has_own_host(&request.headers, &settings.hosts) {
         let sentence = format!("The console does not answer to {host:?}. Add the name to console.hosts.");

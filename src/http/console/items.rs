@@ -4,9 +4,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 
-use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Offset, Outcome};
-use crate::payload::{Framed, Meaning, Search, Shown};
+use oncelog_engine::batch::{Header, add_sequence};
+use oncelog_engine::{Offset, Outcome};
+use oncelog_payload::{Framed, Meaning, Search, Shown};
 
 /// The size charged for a header in addition to its name and value, so that many empty headers are truncated too.
 const HEADER_COST_BYTES: usize = 16;

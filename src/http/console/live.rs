@@ -8,18 +8,19 @@ use serde_json::json;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
+use oncelog_engine::Refusal;
+use oncelog_engine::access::Operation;
+use oncelog_engine::catalog::Topic;
+use oncelog_runtime::broker::Readable;
+use oncelog_runtime::futures::first;
+
 use super::parameters::{MAX_ROWS, Positions, Rows};
 use super::records::Bounds;
 use super::routes::{ReadRoute, get, read};
 use super::scan::{Cursor, Direction};
 use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::engine::Refusal;
-use crate::engine::access::Operation;
-use crate::engine::catalog::Topic;
-use crate::http::Caller;
-use crate::runtime::broker::Readable;
-use crate::runtime::futures::first;
+use crate::Caller;
 
 pub(super) const MAX_STREAMS: usize = 16;
 /// The rate limit allows one row in this time (200 a second), with bursts of up to one page.

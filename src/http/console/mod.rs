@@ -36,19 +36,20 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::sync::{Mutex, Semaphore, mpsc};
 
+use oncelog_broker::net::Network;
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::{PartitionId, Refusal};
+use oncelog_payload::Registry;
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::history::History;
+use oncelog_runtime::partition::published::Published;
+
 use super::ApiError;
 use super::admin::Ops;
 use super::admin::gauges::{held_ms, holds_back};
-use crate::clock::Clock;
-use crate::config::{self, Config};
-use crate::engine::catalog::Topic;
-use crate::engine::{PartitionId, Refusal};
-use crate::net::Network;
-use crate::payload::Registry;
-use crate::runtime::broker::Broker;
-use crate::runtime::history::History;
-use crate::runtime::partition::published::Published;
-pub(crate) use port::serve;
+pub use port::serve;
 
 const HISTORY_BYTES: usize = 5 << 20;
 /// Every healthy transaction holds readers back for a moment. From this age on, the console says so.
@@ -68,7 +69,7 @@ enum ApiReply {
 /// A request passes `port` and `routes`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
 /// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,
 /// `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
-pub(crate) struct Console {
+pub struct Console {
     ops: Arc<Ops>,
     broker: Arc<Broker>,
     network: Arc<Network>,
@@ -86,17 +87,17 @@ pub(crate) struct Console {
 }
 
 /// An empty history that fits the broker's memory.
-pub(crate) fn history(config: &Config, clock: &Clock) -> Arc<History> {
+pub fn history(config: &Config, clock: &Clock) -> Arc<History> {
     Arc::new(History::new(clock.clone(), HISTORY_BYTES.min(memory_bytes(config) / 128)))
 }
 
-fn registry(settings: &config::Console, memory_bytes: usize) -> Result<Option<Arc<Registry>>, String> {
+fn registry(settings: &oncelog_config::Console, memory_bytes: usize) -> Result<Option<Arc<Registry>>, String> {
     let cache_bytes = (memory_bytes / 512).clamp(256 << 10, 4 << 20);
     settings.registry.as_ref().map(|registry| Registry::new(registry, cache_bytes).map(Arc::new)).transpose()
 }
 
 /// Fails if the schema registry's settings are unusable. It sends no request.
-pub(crate) fn check_registry(settings: &config::Console) -> Result<(), String> {
+pub fn check_registry(settings: &oncelog_config::Console) -> Result<(), String> {
     registry(settings, 0).map(drop)
 }
 
@@ -105,7 +106,7 @@ fn memory_bytes(config: &Config) -> usize {
 }
 
 impl Console {
-    pub(crate) fn new(ops: Arc<Ops>, network: Arc<Network>) -> Self {
+    pub fn new(ops: Arc<Ops>, network: Arc<Network>) -> Self {
         Self {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
@@ -178,7 +179,7 @@ impl Console {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let console = Arc::clone(self);
-        crate::runtime::futures::blocking(move || work(&console)).await.map_err(ApiError::internal)
+        oncelog_runtime::futures::blocking(move || work(&console)).await.map_err(ApiError::internal)
     }
 }
 

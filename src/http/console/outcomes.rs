@@ -8,16 +8,17 @@ use std::ops::Range;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use oncelog_engine::log::outline::{TxnExtent, extents};
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
+use oncelog_runtime::broker::{Broker, Readable};
+use oncelog_runtime::history::{InPartition, Timeline};
+use oncelog_runtime::partition::published::Availability;
+
 use super::Console;
 use super::items::Item;
 use super::scan::Cursor;
-use crate::engine::log::outline::{TxnExtent, extents};
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
-use crate::http::Caller;
-use crate::runtime::broker::{Broker, Readable};
-use crate::runtime::history::{InPartition, Timeline};
-use crate::runtime::partition::published::Availability;
+use crate::Caller;
 
 /// The maximum number of batch headers read outside the page, across all partitions.
 const MAX_HEADS: usize = 8_192;

@@ -5,12 +5,13 @@ use std::str::FromStr;
 
 use hyper::http::request::Parts;
 
+use oncelog_engine::{Offset, SortedMap};
+
 use super::ApiError;
-use crate::engine::{Offset, SortedMap};
-use crate::http::admin::whole::RecordName;
-use crate::http::origin::header;
-use crate::http::query::Query;
-use crate::http::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
+use crate::admin::whole::RecordName;
+use crate::origin::header;
+use crate::query::Query;
+use crate::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
 
 /// The maximum number of partitions that one request reads.
 pub(super) const MAX_PARTITIONS: usize = 64;

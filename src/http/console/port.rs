@@ -15,19 +15,20 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 
+use oncelog_auth::tls::Acceptor;
+use oncelog_runtime::log_reads::Reads;
+
 use super::routes::{self, Sent};
 use super::sign_in::SignIn;
 use super::{ApiError, ApiReply, Console, files, guard, stream};
-use crate::auth::tls::Acceptor;
-use crate::http::connections::{self, Listening, Remote};
-use crate::http::response::build_response;
-use crate::http::router::run_detached;
-use crate::http::v1::SHUTTING_DOWN;
-use crate::runtime::log_reads::Reads;
+use crate::connections::{self, Listening, Remote};
+use crate::response::build_response;
+use crate::router::run_detached;
+use crate::v1::SHUTTING_DOWN;
 
 /// A browser keeps up to six connections open.
-pub(in crate::http) const MAX_CONNECTIONS: usize = 128;
-pub(in crate::http) const READ_ONLY: &str = "This console only reads: console.read_only is set.";
+pub(crate) const MAX_CONNECTIONS: usize = 128;
+pub(crate) const READ_ONLY: &str = "This console only reads: console.read_only is set.";
 const QUERIES_AT_ONCE: usize = 8;
 /// Changes have their own permits, so that an abort does not wait behind searches.
 const CHANGES_AT_ONCE: usize = 4;
@@ -39,9 +40,9 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
 
-pub(in crate::http) type Body = Either<Full<Bytes>, stream::Stream>;
+pub(crate) type Body = Either<Full<Bytes>, stream::Stream>;
 
-pub(in crate::http) struct Port {
+pub(crate) struct Port {
     console: Arc<Console>,
     sign_in: SignIn,
     queries: Semaphore,
@@ -53,12 +54,7 @@ pub(in crate::http) struct Port {
 }
 
 /// Serves until `stop` becomes true.
-pub(crate) async fn serve(
-    listener: TcpListener,
-    console: Console,
-    tls: Option<Arc<Acceptor>>,
-    stop: watch::Receiver<bool>,
-) {
+pub async fn serve(listener: TcpListener, console: Console, tls: Option<Arc<Acceptor>>, stop: watch::Receiver<bool>) {
     let listening = Listening { listener, name: "console", tls, is_secured: console.ops.config.is_secured() };
     let port = Port::new(console);
     let route = move |request, remote: Remote| Arc::clone(&port).handle(request, remote.address);
@@ -66,7 +62,7 @@ pub(crate) async fn serve(
 }
 
 impl Port {
-    pub(in crate::http) fn new(console: Console) -> Arc<Self> {
+    pub(crate) fn new(console: Console) -> Arc<Self> {
         let config = Arc::clone(&console.ops.config);
         Arc::new(Self {
             sign_in: SignIn::new(Arc::clone(&config), Arc::clone(&console.broker)),
@@ -78,11 +74,7 @@ impl Port {
         })
     }
 
-    pub(in crate::http) async fn handle(
-        self: Arc<Self>,
-        request: Request<Incoming>,
-        peer: SocketAddr,
-    ) -> Response<Body> {
+    pub(crate) async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: SocketAddr) -> Response<Body> {
         // A disconnect must neither cancel a change nor release a permit whose work is still running.
         let routed = run_detached(async move { self.route(request, peer).await }).await;
         let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
@@ -142,7 +134,7 @@ impl Port {
             }
             ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
                 let compressed =
-                    crate::runtime::futures::blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+                    oncelog_runtime::futures::blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
                 let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
                 (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
             }

@@ -3,14 +3,15 @@
 use serde::Deserialize;
 use serde_json::json;
 
+use oncelog_engine::SortedMap;
+use oncelog_engine::access::Operation;
+use oncelog_engine::quota::{Entity, QuotaChange, Rates};
+use oncelog_runtime::audit::Author;
+
 use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
 use super::topic_changes::{Settings, size_bytes, written};
 use super::{ApiError, ApiResult, Console};
-use crate::engine::SortedMap;
-use crate::engine::access::Operation;
-use crate::engine::quota::{Entity, QuotaChange, Rates};
-use crate::http::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
-use crate::runtime::audit::Author;
+use crate::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 
 pub(super) const READS: &[ReadRoute] = &[get("/v1/quotas", |console, caller, _, given| {
     let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;

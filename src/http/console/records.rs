@@ -9,22 +9,23 @@ use serde::Serialize;
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use oncelog_engine::access::Operation;
+use oncelog_engine::batch::RecordsError;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_payload::Decoder;
+use oncelog_runtime::broker::Readable;
+use oncelog_runtime::futures::join_all;
+use oncelog_runtime::partition::published::{Availability, Published};
+
 use super::items::Item;
 use super::outcomes::{self, Txn};
 use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, parse};
 use super::routes::{ReadRoute, get, no_route, read};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::engine::access::Operation;
-use crate::engine::batch::RecordsError;
-use crate::engine::batch::contents::Contents;
-use crate::engine::{Offset, PartitionId, Refusal};
-use crate::http::Caller;
-use crate::http::router::Names;
-use crate::payload::Decoder;
-use crate::runtime::broker::Readable;
-use crate::runtime::futures::join_all;
-use crate::runtime::partition::published::{Availability, Published};
+use crate::Caller;
+use crate::router::Names;
 
 /// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);

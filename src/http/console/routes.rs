@@ -10,16 +10,17 @@ use hyper::http::request::Parts;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use oncelog_runtime::audit::Author;
+
 use super::parameters::Parameters;
 use super::{
     ApiError, ApiResult, Console, access, broker, export, group_changes, groups, live, quotas, records, send,
     topic_changes, topics, transactions,
 };
-use crate::http::Caller;
-use crate::http::query::decoded;
-use crate::http::router::{self, Names, Pending, Route};
-use crate::http::v1::Requester;
-use crate::runtime::audit::Author;
+use crate::Caller;
+use crate::query::decoded;
+use crate::router::{self, Names, Pending, Route};
+use crate::v1::Requester;
 
 const READS: &[&[ReadRoute]] = &[
     broker::READS,

@@ -9,15 +9,16 @@ use std::ops::Range;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use oncelog_engine::batch::RecordsError;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, Refusal};
+use oncelog_payload::{Decoder, Search};
+use oncelog_runtime::broker::{Broker, Readable};
+
 use super::items::Item;
 use super::parameters::Rows;
-use crate::engine::batch::RecordsError;
-use crate::engine::batch::contents::Contents;
-use crate::engine::log::outline::BatchHead;
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Refusal};
-use crate::payload::{Decoder, Search};
-use crate::runtime::broker::{Broker, Readable};
 
 const MAX_OFFSETS: i64 = 5_000;
 const MAX_BATCH_BYTES: usize = 8 << 20;

@@ -12,17 +12,18 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::io::DuplexStream;
 
+use oncelog_client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnDescription};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::{Outcome, TransactionalId};
+
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::transactions::SeenEpoch;
 use super::{ApiError, ApiResult, Console};
-use crate::client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::{Outcome, TransactionalId};
-use crate::http::Caller;
-use crate::http::rights::{self, CLIENT_ID, id_prefix, ids_of};
-use crate::http::router::Pending;
+use crate::Caller;
+use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
+use crate::router::Pending;
 
 const TIMEOUT_MS: i32 = 60_000;
 const PIPE_BYTES: usize = 64 << 10;

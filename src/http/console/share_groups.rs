@@ -3,14 +3,15 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use oncelog_engine::SortedMap;
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::group::share::letters::{LetterConfig, NoTopic};
+use oncelog_engine::group::share::{Fate, WindowView};
+use oncelog_runtime::messages::ShareDetails;
+
 use super::Console;
-use crate::engine::SortedMap;
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::Catalog;
-use crate::engine::group::share::letters::{LetterConfig, NoTopic};
-use crate::engine::group::share::{Fate, WindowView};
-use crate::http::Caller;
-use crate::runtime::messages::ShareDetails;
+use crate::Caller;
 
 /// The most ranges of records that were given up which a page lists.
 const MAX_GIVEN_UP: usize = 200;

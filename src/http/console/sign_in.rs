@@ -9,16 +9,17 @@ use hyper::StatusCode;
 use hyper::header::{COOKIE, HeaderMap, SET_COOKIE};
 use serde::Deserialize;
 
+use oncelog_auth::{Passwords, sha256};
+use oncelog_config::{AdminAuth, Config};
+use oncelog_engine::access::{Permissions, Principal};
+use oncelog_runtime::broker::Broker;
+
 use super::ApiError;
-use crate::auth::{Passwords, sha256};
-use crate::config::{AdminAuth, Config};
-use crate::engine::access::{Permissions, Principal};
-use crate::http::attempts::Attempts;
-use crate::http::caller::{Caller, Identity};
-use crate::http::origin::{header, is_loopback};
-use crate::http::response::{FullResponse, json};
-use crate::http::sessions::Sessions;
-use crate::runtime::broker::Broker;
+use crate::attempts::Attempts;
+use crate::caller::{Caller, Identity};
+use crate::origin::{header, is_loopback};
+use crate::response::{FullResponse, json};
+use crate::sessions::Sessions;
 
 type SignInResult = Result<FullResponse, ApiError>;
 

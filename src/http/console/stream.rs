@@ -8,7 +8,7 @@ use hyper::header::HeaderValue;
 use hyper::{Response, StatusCode};
 use tokio::sync::mpsc::Receiver;
 
-use crate::http::response::build_response;
+use crate::response::build_response;
 
 /// `None` is the end.
 pub(super) type Piece = Option<Bytes>;
@@ -16,7 +16,7 @@ pub(super) type Piece = Option<Bytes>;
 /// The connection is then closed in the middle of the body, so the client cannot take a part for the whole.
 #[derive(Debug, thiserror::Error)]
 #[error("the response was not completed")]
-pub(in crate::http) struct CutShort;
+pub(crate) struct CutShort;
 
 /// A client sends `id` as `Last-Event-ID` to resume after this event. `data` is JSON on one line.
 pub(super) fn event(name: &str, id: &str, data: &[u8]) -> Bytes {
@@ -24,7 +24,7 @@ pub(super) fn event(name: &str, id: &str, data: &[u8]) -> Bytes {
 }
 
 /// Dropping the body signals to the sender that the client has disconnected.
-pub(in crate::http) struct Stream(Receiver<Piece>);
+pub(crate) struct Stream(Receiver<Piece>);
 
 pub(super) fn response(kind: &'static str, pieces: Receiver<Piece>) -> Response<Stream> {
     let mut response = build_response(StatusCode::OK, kind, "").map(|_| Stream(pieces));

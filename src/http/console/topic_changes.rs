@@ -3,15 +3,16 @@
 use hyper::StatusCode;
 use serde::Deserialize;
 
+use oncelog_config::duration::duration_ms;
+use oncelog_engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
+use oncelog_engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use oncelog_engine::{Refusal, SortedMap};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::futures::join_all;
+use oncelog_runtime::messages::TopicKey;
+
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
-use crate::duration::duration_ms;
-use crate::engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
-use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
-use crate::engine::{Refusal, SortedMap};
-use crate::runtime::audit::Author;
-use crate::runtime::futures::join_all;
-use crate::runtime::messages::TopicKey;
 
 const PURGED_AT_ONCE: usize = 64;
 

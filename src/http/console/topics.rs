@@ -7,22 +7,23 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
 
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::{ConfigSource, ConfigValue, Topic};
+use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_engine::log::outline::RecordCount;
+use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
+use oncelog_runtime::broker::Readable;
+use oncelog_runtime::compaction::status::Phase;
+use oncelog_runtime::log_ends::LogEnds;
+use oncelog_runtime::partition::published::Availability;
+
 use super::counts::SLICE;
 use super::parameters::Listing;
 use super::routes::{FILTERED, ReadRoute, get, read};
 use super::{ApiError, ApiResult, Console};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
-use crate::engine::log::epochs::topic_id_text;
-use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
-use crate::http::Caller;
-use crate::http::admin::gauges::{held_ms, holds_back};
-use crate::http::v1::{MAX_LIMIT, Page};
-use crate::runtime::broker::Readable;
-use crate::runtime::compaction::status::Phase;
-use crate::runtime::log_ends::LogEnds;
-use crate::runtime::partition::published::Availability;
+use crate::Caller;
+use crate::admin::gauges::{held_ms, holds_back};
+use crate::v1::{MAX_LIMIT, Page};
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/topics", |console, caller, _, given| read(FILTERED, console.list_topics(given.listing()?, caller))),

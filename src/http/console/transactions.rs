@@ -5,20 +5,21 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::partition::{AdminMarker, TxnProtocol};
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::{Offset, Outcome, Producer, Refusal, sort_by_key};
+use oncelog_runtime::history::{PastFencing, Timeline};
+use oncelog_runtime::messages::MarkerStatus;
+
 use super::items::outcome_name;
 use super::parameters::{NUMBER, parse};
 use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::Catalog;
-use crate::engine::partition::{AdminMarker, TxnProtocol};
-use crate::engine::txn::end::EndCause;
-use crate::engine::{Offset, Outcome, Producer, Refusal, sort_by_key};
-use crate::http::admin::transactions::{is_visible, named};
-use crate::http::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
-use crate::http::{Caller, rights};
-use crate::runtime::history::{PastFencing, Timeline};
-use crate::runtime::messages::MarkerStatus;
+use crate::admin::transactions::{is_visible, named};
+use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
+use crate::{Caller, rights};
 
 /// The maximum number of earlier transactions, and of fencings, on the page of one id.
 const EARLIER: usize = 20;

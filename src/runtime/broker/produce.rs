@@ -6,17 +6,18 @@ use std::task::{Poll, ready};
 
 use bytes::Bytes;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
+use oncelog_metrics::Verified;
+use oncelog_store::space::SpaceLevel;
+
 use super::{Broker, unexpected_reply};
-use crate::engine::batch::Header;
-use crate::engine::batch::check::TimestampType;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
-use crate::metrics::Verified;
-use crate::runtime::events::sequence_error;
-use crate::runtime::futures::{join_unpinned, noting_wait};
-use crate::runtime::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
-use crate::runtime::pending_replies::PendingReply;
-use crate::store::space::SpaceLevel;
+use crate::events::sequence_error;
+use crate::futures::{join_unpinned, noting_wait};
+use crate::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
+use crate::pending_replies::PendingReply;
 
 /// One validated batch to store.
 #[derive(Debug, Clone)]

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_cluster::Mirror;
+
 use super::{BucketAccess, Description, Membership, Standing, View};
-use crate::store::cluster::Mirror;
 
 const POLL_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;

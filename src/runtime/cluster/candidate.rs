@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::{MEMBER_MS, Unavailable};
+use oncelog_cluster::members::{Condition, Standing, halted_advice};
+use oncelog_cluster::{Claimed, DEPOSED, Follower, Writer};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_metrics::Metrics;
+use oncelog_store::StoreError;
+
 use super::fitness::assess;
 use super::{Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
-use crate::config::Config;
-use crate::engine::Now;
-use crate::known_bugs::{Bug, is_in};
-use crate::metrics::Metrics;
-use crate::store::StoreError;
-use crate::store::cluster::backend::{MEMBER_MS, Unavailable};
-use crate::store::cluster::members::{Condition, Standing, halted_advice};
-use crate::store::cluster::{Claimed, DEPOSED, Follower, Writer};
 
 const BUSY_POLL_MS: u64 = 2;
 /// The pause while consumers read from this follower.

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::Position;
+use oncelog_cluster::{Checkpoint, Finished};
+use oncelog_engine::Now;
+use oncelog_metrics::Metrics;
+use oncelog_store::StoreError;
+
 use super::{Leadership, Upkeep};
-use crate::engine::Now;
-use crate::metrics::Metrics;
-use crate::store::StoreError;
-use crate::store::cluster::backend::Position;
-use crate::store::cluster::{Checkpoint, Finished};
 
 /// The database holds two to three intervals, and a fourth is written during a slow upload. So an interval ends after this
 /// share of the journal's limit, or after [`MAX_INTERVAL_BYTES`].

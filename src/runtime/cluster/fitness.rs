@@ -1,10 +1,11 @@
 //! Whether a follower's settings let it serve clients and lead.
 
+use oncelog_cluster::Follower;
+use oncelog_config::Config;
+use oncelog_engine::SortedSet;
+use oncelog_engine::access::{Access, Acl};
+
 use super::{Contact, Description, Fitness, Standing, Strictness, View};
-use crate::config::Config;
-use crate::engine::SortedSet;
-use crate::engine::access::{Access, Acl};
-use crate::store::cluster::Follower;
 
 /// Why a follower is not ready.
 #[derive(Debug, Clone, PartialEq, Eq)]

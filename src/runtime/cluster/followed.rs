@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::catalog::Catalog;
-use crate::engine::{PartitionId, SortedMap};
-use crate::runtime::partition::published::{Availability, Published, SharedPartition};
-use crate::store::cluster::members::Served;
+use oncelog_cluster::members::Served;
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::{PartitionId, SortedMap};
+
+use crate::partition::published::{Availability, Published, SharedPartition};
 
 /// It has an entry for no more than every partition.
 #[derive(Default)]

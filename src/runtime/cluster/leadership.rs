@@ -7,19 +7,20 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
+use oncelog_cluster::Writer;
+use oncelog_cluster::backend::{MEMBER_MS, Roster, Unavailable};
+use oncelog_cluster::members::{Condition, stopped_since};
+use oncelog_config::{Cluster, DatabaseReplication};
+use oncelog_engine::SortedSet;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_metrics::Metrics;
+use oncelog_store::StoreError;
+
 use super::bucket_watch::{BucketLoss, has_successor};
 use super::settling::Settling;
 use super::{BucketAccess, Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
-use crate::config::{Cluster, DatabaseReplication};
-use crate::engine::SortedSet;
-use crate::known_bugs::{Bug, is_in};
-use crate::metrics::Metrics;
-use crate::runtime::broker::Broker;
-use crate::runtime::messages::Command;
-use crate::store::StoreError;
-use crate::store::cluster::Writer;
-use crate::store::cluster::backend::{MEMBER_MS, Roster, Unavailable};
-use crate::store::cluster::members::{Condition, stopped_since};
+use crate::broker::Broker;
+use crate::messages::Command;
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
@@ -403,7 +404,7 @@ impl Broker {
 
     /// In cluster mode, waits until all answered changes of ACLs and credentials are settled. Returns false if the broker
     /// is stopping.
-    pub(in crate::runtime) async fn settle_rules(&self) -> bool {
+    pub async fn settle_rules(&self) -> bool {
         // Startup answers nobody, and must not wait for the lease of a leader that has died.
         let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
         let Some(leadership) = self.leadership().filter(has_served) else { return true };

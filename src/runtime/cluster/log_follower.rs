@@ -7,19 +7,20 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::{Currency, Follower, Mirror, VIEW_SETTINGS, View};
+use oncelog_engine::catalog::{Catalog, Topic};
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::{Now, PartitionId, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::log::{DirOwner, Log, LogFacts, dir_owner};
+use oncelog_store::meta::CatalogChange;
+
 use super::Membership;
 use super::followed::Wanted;
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::Incarnations;
-use crate::engine::log::segments::partition_dir;
-use crate::engine::{Now, PartitionId, SortedMap};
-use crate::runtime::partition::load::Rebuild;
-use crate::runtime::partition::published::{Published, SharedPartition};
-use crate::store::StoreError;
-use crate::store::cluster::{Currency, Follower, Mirror, VIEW_SETTINGS, View};
-use crate::store::log::{DirOwner, Log, LogFacts, dir_owner};
-use crate::store::meta::CatalogChange;
+use crate::partition::load::Rebuild;
+use crate::partition::published::{Published, SharedPartition};
 
 /// A log that nobody has asked for during a whole period is closed.
 const IDLE_MS: i64 = 60_000;

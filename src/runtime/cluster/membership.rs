@@ -10,18 +10,19 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
+use oncelog_cluster::Timing;
+use oncelog_cluster::backend::Roster;
+use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::members::{Contact, Description, Fitness, Standing};
+use oncelog_cluster::settings::{Settings, Strictness};
+use oncelog_engine::SortedMap;
+use oncelog_metrics::Metrics;
+use oncelog_store::meta::ClientRules;
+
 use super::bucket_watch::BucketOutage;
 use super::fitness::Unfit;
 use super::{BucketAccess, FollowedLogs, LeaseAlarm};
-use crate::engine::SortedMap;
-use crate::metrics::Metrics;
-use crate::runtime::readiness::Readiness;
-use crate::store::cluster::Timing;
-use crate::store::cluster::backend::Roster;
-use crate::store::cluster::differences::{differences, unfit_members};
-use crate::store::cluster::members::{Contact, Description, Fitness, Standing};
-use crate::store::cluster::settings::{Settings, Strictness};
-use crate::store::meta::ClientRules;
+use crate::readiness::Readiness;
 
 /// How long a follower holds a request while it reaches no leader.
 pub const HOLD_MS: i64 = 8_000;

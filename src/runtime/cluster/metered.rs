@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::clock::Clock;
-use crate::metrics::{BucketOperation, Metrics};
-use crate::store::cluster::Connect;
-use crate::store::cluster::backend::{
+use oncelog_clock::Clock;
+use oncelog_cluster::Connect;
+use oncelog_cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
+use oncelog_metrics::{BucketOperation, Metrics};
 
 struct Metered<T> {
     inner: T,

@@ -43,15 +43,15 @@ pub use signing::Signing;
 pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
-pub use crate::store::cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};
-pub use crate::store::cluster::settings::{Login, Settings, Strictness};
-pub use crate::store::meta::ClientRules;
+pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};
+pub use oncelog_cluster::settings::{Login, Settings, Strictness};
+pub use oncelog_store::meta::ClientRules;
 
-use crate::clock::Clock;
-use crate::engine::Now;
-use crate::metrics::{ClusterGauges, Metrics};
-use crate::store::cluster::backend::Roster;
-use crate::store::cluster::{Mirror, Timing};
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::Roster;
+use oncelog_cluster::{Mirror, Timing};
+use oncelog_engine::Now;
+use oncelog_metrics::{ClusterGauges, Metrics};
 
 /// Wakes the connections of a broker whose lease has passed, and tells the operator.
 #[derive(Default)]

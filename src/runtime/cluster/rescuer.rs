@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::Rescue;
+use oncelog_store::StoreError;
+
 use super::Leadership;
-use crate::store::StoreError;
-use crate::store::cluster::Rescue;
 
 const POLL_MS: u64 = 100;
 const RETRY_MS: u64 = 1_000;

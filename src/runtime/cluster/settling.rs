@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::known_bugs::{Bug, is_in};
-use crate::store::cluster::Writer;
-use crate::store::cluster::members::Description;
+use oncelog_cluster::Writer;
+use oncelog_cluster::members::Description;
+use oncelog_engine::known_bugs::{Bug, is_in};
 
 #[derive(Default)]
 pub(super) struct Settling {

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::{Pace, Signer};
+
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
 use super::{Leadership, Standing};
-use crate::store::cluster::{Pace, Signer};
 
 const POLL_MS: u64 = 50;
 const RETRY_MS: u64 = 1_000;

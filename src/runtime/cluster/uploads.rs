@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use crate::clock::Clock;
-use crate::engine::SortedMap;
-use crate::metrics::Metrics;
-use crate::store::cluster::{FileNumber, Pack, Writer};
+use oncelog_clock::Clock;
+use oncelog_cluster::{FileNumber, Pack, Writer};
+use oncelog_engine::SortedMap;
+use oncelog_metrics::Metrics;
 
 /// Each holds an object of up to 4 MiB in memory.
 pub const UPLOADS_AT_ONCE: usize = 8;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::{Mirror, Warmer};
+
 use super::Membership;
-use crate::store::cluster::{Mirror, Warmer};
 
 /// A pass can download the same bytes again if the cache is too small, so passes are rare.
 pub const PASS_MS: u64 = 60_000;

@@ -6,22 +6,23 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::compaction::{Compaction, Need};
+use oncelog_engine::{PartitionId, SortedMap, TopicId, sort_by};
+use oncelog_store::StoreError;
+use oncelog_store::log::repair::repair_advice;
+use oncelog_store::log::{PassLimits, estimate_need};
+use oncelog_store::space::SpaceLevel;
+
 use super::pace::Pace;
 use super::status::{Phase, Status};
 use super::{Job, JobStep};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::engine::catalog::BrokerLevels;
-use crate::engine::compaction::{Compaction, Need};
-use crate::engine::{PartitionId, SortedMap, TopicId, sort_by};
-use crate::runtime::messages::Outgoing;
-use crate::runtime::partition::published::Availability;
-use crate::runtime::router::Router;
-use crate::runtime::sleeper::{Sleeper, Stopped, lower_priority};
-use crate::store::StoreError;
-use crate::store::log::repair::repair_advice;
-use crate::store::log::{PassLimits, estimate_need};
-use crate::store::space::SpaceLevel;
+use crate::messages::Outgoing;
+use crate::partition::published::Availability;
+use crate::router::Router;
+use crate::sleeper::{Sleeper, Stopped, lower_priority};
 
 const STEP_BYTES: u64 = 256 << 10;
 

@@ -11,11 +11,12 @@ use std::fmt;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use crate::engine::compaction::{Compaction, LastWrite};
-use crate::engine::{Now, Offset, SortedMap};
-use crate::runtime::messages::PartitionMessage;
-use crate::store::StoreError;
-use crate::store::log::{Change, LogReader, Pass, PassLimits, Step};
+use oncelog_engine::compaction::{Compaction, LastWrite};
+use oncelog_engine::{Now, Offset, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::log::{Change, LogReader, Pass, PassLimits, Step};
+
+use crate::messages::PartitionMessage;
 
 /// A job's request to an owner. A partition that cannot serve it drops it, and the job then ends.
 #[derive(Debug)]

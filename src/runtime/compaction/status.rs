@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 
-use crate::engine::{PartitionId, SortedMap};
+use oncelog_engine::{PartitionId, SortedMap};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {

@@ -2,22 +2,23 @@
 
 use std::sync::Arc;
 
-use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
-use crate::engine::access::{Access, Acl, CredentialChange, SaltSecret};
-use crate::engine::catalog::{
+use oncelog_engine::access::{Access, Acl, CredentialChange, SaltSecret};
+use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, CreateTopic, GrowTopic, Reassignment, ResourceKind, Topic, TopicPlan,
 };
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::coordinator::memory::StateKind;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::group::STATE_NAMES;
-use crate::engine::quota::QuotaChange;
-use crate::engine::txn::LAST_EPOCH;
-use crate::engine::txn::end::MarkerState;
-use crate::engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
-use crate::runtime::access::AccessChange;
-use crate::runtime::audit::{self, Configs, changed_configs, topic_configs};
-use crate::runtime::messages::{
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::coordinator::memory::StateKind;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::group::STATE_NAMES;
+use oncelog_engine::quota::QuotaChange;
+use oncelog_engine::txn::LAST_EPOCH;
+use oncelog_engine::txn::end::MarkerState;
+use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
+
+use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
+use crate::access::AccessChange;
+use crate::audit::{self, Configs, changed_configs, topic_configs};
+use crate::messages::{
     CatalogUpdate, CoordinatorGauges, CreateResult, CreatedTopic, MoveLogStart, Outgoing, PartitionMessage, Reply,
     StateQuery, TopicKey,
 };
@@ -314,9 +315,9 @@ fn describe_credential(change: &CredentialChange) -> String {
 // ---- Queries ----
 
 /// Offsets are returned in pages of this size, so that other requests can run in between.
-pub(in crate::runtime) const OFFSETS_PER_QUERY: usize = 4_096;
+pub(crate) const OFFSETS_PER_QUERY: usize = 4_096;
 /// Groups are returned in smaller pages, because the query parses the metadata of every member.
-pub(in crate::runtime) const GROUPS_PER_QUERY: usize = 256;
+pub(crate) const GROUPS_PER_QUERY: usize = 256;
 /// An id with fewer epochs left than this is reported as nearly exhausted.
 const FEW_EPOCHS: i16 = 1_000;
 
@@ -391,7 +392,7 @@ impl Coordinator {
             if let Some((_, gauge)) = gauge {
                 *gauge = gauge.saturating_add(1);
             }
-            let types = crate::engine::group::GroupType::ALL.iter().zip(&mut gauges.group_types);
+            let types = oncelog_engine::group::GroupType::ALL.iter().zip(&mut gauges.group_types);
             types.filter(|(kind, _)| **kind == group.group_type()).for_each(|(_, gauge)| *gauge += 1);
             gauges.members = gauges.members.saturating_add(count(group.member_count()));
         }

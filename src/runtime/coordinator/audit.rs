@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::{GroupId, Now, Offset, PartitionId, ReplyTo, SortedMap};
+
 use super::{AfterCommit, Coordinator, Effects};
-use crate::engine::{GroupId, Now, Offset, PartitionId, ReplyTo, SortedMap};
-use crate::runtime::audit::{AuditLines, Author, MovedOffset, moved_offsets};
-use crate::runtime::messages::{Command, ShareCommand};
+use crate::audit::{AuditLines, Author, MovedOffset, moved_offsets};
+use crate::messages::{Command, ShareCommand};
 
 impl Effects {
     /// Notes a change, if the command has an author.

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::txn::TxnClaim;
+use oncelog_engine::txn::end::{EndCause, Resolution};
+use oncelog_engine::txn::init::InitRequest;
+use oncelog_engine::{Now, Producer, ReplyTo};
+
 use super::{Coordinator, Effects};
-use crate::engine::txn::TxnClaim;
-use crate::engine::txn::end::{EndCause, Resolution};
-use crate::engine::txn::init::InitRequest;
-use crate::engine::{Now, Producer, ReplyTo};
-use crate::runtime::messages::{Command, Reply};
+use crate::messages::{Command, Reply};
 
 impl Coordinator {
     pub(super) fn dispatch(&mut self, to: ReplyTo, command: &Arc<Command>, now: Now, effects: &mut Effects) {
@@ -52,7 +53,7 @@ impl Coordinator {
             Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),
             Command::LimitState(bytes) => {
                 self.state.limit_state(*bytes);
-                effects.at_once.push(crate::runtime::messages::Outgoing::Reply(to, Reply::Done));
+                effects.at_once.push(crate::messages::Outgoing::Reply(to, Reply::Done));
             }
             Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
             Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),

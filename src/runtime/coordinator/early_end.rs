@@ -6,12 +6,13 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::txn::TxnClaim;
+use oncelog_engine::txn::end::{EndCause, EndCheck, Resolution};
+use oncelog_engine::{Now, ReplyTo};
+
 use super::end_txn::{EndRequest, SealRound};
 use super::{Coordinator, CoordinatorTurn, Step, TrySeal};
-use crate::engine::txn::TxnClaim;
-use crate::engine::txn::end::{EndCause, EndCheck, Resolution};
-use crate::engine::{Now, ReplyTo};
-use crate::runtime::messages::{Command, StageOffsets};
+use crate::messages::{Command, StageOffsets};
 
 /// What the steps of a turn so far mean for an EndTxn that has arrived after them. Each step is looked at once.
 #[derive(Default)]

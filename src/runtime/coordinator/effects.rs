@@ -1,16 +1,17 @@
 //! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
 
+use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::txn::end::Resolution;
+use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+
 use super::end_txn::SealRound;
 use super::waiting::WaitingRequest;
 use super::{Coordinator, CoordinatorTurn};
-use crate::engine::coordinator::reset::ResetSummary;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::txn::end::Resolution;
-use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
-use crate::runtime::audit::AuditLines;
-use crate::runtime::events::{Decision, Event};
-use crate::runtime::fencing::Fencing;
-use crate::runtime::messages::{Outgoing, Reply};
+use crate::audit::AuditLines;
+use crate::events::{Decision, Event};
+use crate::fencing::Fencing;
+use crate::messages::{Outgoing, Reply};
 
 /// The lists of a turn are kept for the next one, unless they have room for more than this.
 const KEPT_EFFECTS: usize = 1_024;

@@ -33,22 +33,23 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
-use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
-use crate::engine::coordinator::clients::TxnClient;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::sorted::Entry;
-use crate::engine::txn::end::{
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::sorted::Entry;
+use oncelog_engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
-use crate::engine::txn::{Addition, Ongoing, Txn, TxnClaim};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
-use crate::known_bugs::{Bug, is_in};
-use crate::metrics::FencingReason;
-use crate::runtime::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
-use crate::runtime::faults::CoordinatorFault;
-use crate::runtime::fencing::Fencing;
-use crate::runtime::messages::{
+use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
+use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
+use oncelog_metrics::FencingReason;
+
+use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
+use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
+use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
+use crate::faults::CoordinatorFault;
+use crate::fencing::Fencing;
+use crate::messages::{
     Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
 };
 

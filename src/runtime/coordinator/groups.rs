@@ -1,14 +1,15 @@
 //! Builds the replies about groups and committed offsets. The rules are in `engine::group` and `engine::coordinator`.
 
+use oncelog_engine::coordinator::groups::GroupEffects;
+use oncelog_engine::group::GroupReply;
+use oncelog_engine::group::consumer::HeartbeatRequest;
+use oncelog_engine::group::{AnyGroup, Group};
+use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
+
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
-use crate::engine::coordinator::groups::GroupEffects;
-use crate::engine::group::GroupReply;
-use crate::engine::group::consumer::HeartbeatRequest;
-use crate::engine::group::{AnyGroup, Group};
-use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
-use crate::runtime::audit::moved_offsets;
-use crate::runtime::events::Event;
-use crate::runtime::messages::{CommitOffsets, Outgoing, Reply};
+use crate::audit::moved_offsets;
+use crate::events::Event;
+use crate::messages::{CommitOffsets, Outgoing, Reply};
 
 impl Coordinator {
     pub(super) fn consumer_heartbeat(

@@ -8,14 +8,15 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
+use oncelog_clock::Clock;
+use oncelog_engine::Now;
+use oncelog_store::StoreError;
+use oncelog_store::meta::CoordinatorStore;
+
 use super::Coordinator;
-use crate::clock::Clock;
-use crate::engine::Now;
-use crate::runtime::messages::{Command, CoordinatorMessage};
-use crate::runtime::rounds::Urgency;
-use crate::runtime::router::Router;
-use crate::store::StoreError;
-use crate::store::meta::CoordinatorStore;
+use crate::messages::{Command, CoordinatorMessage};
+use crate::rounds::Urgency;
+use crate::router::Router;
 
 /// Limits the messages of one turn, and so how long the first of them waits for the last.
 const MESSAGES_MAX: usize = 512;
@@ -118,14 +119,14 @@ impl Inbox {
     }
 
     /// Gives the turn that was offered to a round to the coordinator's thread.
-    pub(in crate::runtime) fn wake_thread(&self) {
+    pub fn wake_thread(&self) {
         // That thread may have made the offer itself, and releases the lock only when it waits.
         drop(self.state.lock());
         self.changed.notify_one();
     }
 
     /// Runs a turn on the calling thread, unless it could be long.
-    pub(in crate::runtime) fn turn_in_round(&self, now: Now, router: &Router) {
+    pub fn turn_in_round(&self, now: Now, router: &Router) {
         let mut state = self.state.lock();
         // If the coordinator's thread has the owner, it checks for messages when its turn ends.
         if state.owner.is_none() || state.messages.queue.is_empty() {

@@ -36,21 +36,22 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use crate::config::Config;
-use crate::engine::catalog::Defaults;
-use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use crate::engine::coordinator::{CoordinatorState, Timer};
-use crate::engine::group::AnyGroup;
-use crate::engine::partition::MarkerRequest;
-use crate::engine::{
+use oncelog_config::Config;
+use oncelog_engine::catalog::Defaults;
+use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use oncelog_engine::coordinator::{CoordinatorState, Timer};
+use oncelog_engine::group::AnyGroup;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::MarkerRequest;
+use oncelog_engine::{
     GroupId, Now, Offset, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId, group,
 };
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::events::{Event, Events};
-use crate::runtime::faults::Faults;
-use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
-use crate::store::StoreError;
-use crate::store::meta::CoordinatorStore;
+use oncelog_store::StoreError;
+use oncelog_store::meta::CoordinatorStore;
+
+use crate::events::{Event, Events};
+use crate::faults::Faults;
+use crate::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
 use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
 use end_txn::Ending;
@@ -95,7 +96,7 @@ impl CoordinatorSettings {
 /// - `admin.rs`: topics, log starts, ACLs, credentials and read-only queries.
 /// - `audit.rs`: the log lines about changes by admin requests.
 pub struct Coordinator {
-    pub(crate) state: CoordinatorState,
+    pub state: CoordinatorState,
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
     events: Events,
@@ -145,7 +146,7 @@ pub enum FlushLevel {
 }
 
 /// Given a partition, a producer id and a transaction's number, seals that grant at once if it can. See
-/// [`Lifecycle::try_seal`](crate::runtime::partition::lifecycle::Lifecycle::try_seal).
+/// [`Lifecycle::try_seal`](crate::partition::lifecycle::Lifecycle::try_seal).
 pub type TrySeal<'a> = dyn FnMut(PartitionId, i64, u64) -> Option<Offset> + 'a;
 
 /// The output of one turn.

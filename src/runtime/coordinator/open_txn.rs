@@ -5,20 +5,21 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
+use oncelog_engine::coordinator::transactions::{AddedPartitions, InitOutcome};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::{Grant, TxnProtocol};
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::txn::init::{InitRequest, check_timeout};
+use oncelog_engine::txn::{Addition, Txn, TxnClaim};
+use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use oncelog_metrics::FencingReason;
+
 use super::end_txn::EndRequest;
 use super::{Coordinator, CoordinatorTurn, Effects, FlushLevel};
-use crate::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
-use crate::engine::coordinator::transactions::{AddedPartitions, InitOutcome};
-use crate::engine::partition::{Grant, TxnProtocol};
-use crate::engine::txn::end::EndCause;
-use crate::engine::txn::init::{InitRequest, check_timeout};
-use crate::engine::txn::{Addition, Txn, TxnClaim};
-use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
-use crate::known_bugs::{Bug, is_in};
-use crate::metrics::FencingReason;
-use crate::runtime::events::Event;
-use crate::runtime::fencing::Fencing;
-use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets};
+use crate::events::Event;
+use crate::fencing::Fencing;
+use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets};
 
 impl Coordinator {
     /// InitProducerId with a transactional id. An open transaction is aborted first, and the client is told to retry.

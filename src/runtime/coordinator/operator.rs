@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::catalog::TopicPlan;
+use oncelog_engine::coordinator::admin_markers::AdminMarkerAction;
+use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::partition::AdminMarker;
+use oncelog_engine::txn::TxnState;
+use oncelog_engine::txn::end::{EndCause, MarkerState};
+use oncelog_engine::{Now, Outcome, PartitionId, Refusal, ReplyTo, TopicId, TransactionalId};
+
 use super::end_txn::EndRequest;
 use super::waiting::{OnCompletion, WaitingRequest, max_wait_ms};
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects};
-use crate::engine::catalog::TopicPlan;
-use crate::engine::coordinator::admin_markers::AdminMarkerAction;
-use crate::engine::coordinator::reset::ResetSummary;
-use crate::engine::partition::AdminMarker;
-use crate::engine::txn::TxnState;
-use crate::engine::txn::end::{EndCause, MarkerState};
-use crate::engine::{Now, Outcome, PartitionId, Refusal, ReplyTo, TopicId, TransactionalId};
-use crate::runtime::events::Event;
-use crate::runtime::faults::{CoordinatorFault, Faults};
-use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
+use crate::events::Event;
+use crate::faults::{CoordinatorFault, Faults};
+use crate::messages::{Command, Outgoing, PartitionMessage, Reply};
 
 impl Coordinator {
     /// Aborts the id's open transaction and fences its producer. If an abort is already in progress, waits for that.

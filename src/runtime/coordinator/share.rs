@@ -1,13 +1,14 @@
 //! Runs the commands of share groups. The rules are in `engine::group::share` and `engine::coordinator`.
 
+use oncelog_engine::coordinator::offsets::OffsetKey;
+use oncelog_engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
+use oncelog_engine::group::share::Tally;
+use oncelog_engine::group::share::letters::Origin;
+use oncelog_engine::{Now, ReplyTo};
+
 use super::{Coordinator, Effects};
-use crate::engine::coordinator::offsets::OffsetKey;
-use crate::engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
-use crate::engine::group::share::Tally;
-use crate::engine::group::share::letters::Origin;
-use crate::engine::{Now, ReplyTo};
-use crate::runtime::events::Event;
-use crate::runtime::messages::{Reply, ShareCommand, ShareDetails, ShareReply};
+use crate::events::Event;
+use crate::messages::{Reply, ShareCommand, ShareDetails, ShareReply};
 
 impl Coordinator {
     pub(super) fn share(&mut self, to: ReplyTo, command: &ShareCommand, now: Now, effects: &mut Effects) {

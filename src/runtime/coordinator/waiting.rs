@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::{Now, Outcome, Refusal, ReplyTo, TransactionalId};
+
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects};
-use crate::engine::{Now, Outcome, Refusal, ReplyTo, TransactionalId};
-use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, Reply};
+use crate::messages::{Command, CoordinatorMessage, Outgoing, Reply};
 
 /// How long a client's request waits for a decision to complete before it gets `ConcurrentTransactions`. Some clients
 /// retry that error badly, so ordinary traffic should never see it (C-27, C-28).

@@ -5,23 +5,25 @@
 
 pub mod task;
 
-use crate::config::Config;
-use crate::engine::batch::check::Keys;
-use crate::engine::batch::{Header, build};
-use crate::engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
-use crate::engine::coordinator::dead_letters::{LetterReport, Owed};
-use crate::engine::coordinator::offsets::OffsetKey;
-use crate::engine::group::share::letters::{ENABLE_CONFIG, Envelope, NoTopic, Packing};
-use crate::engine::group::share::{DeadRun, Shipment};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::txn::LAST_EPOCH;
-use crate::engine::{PartitionId, Producer, Refusal};
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::broker::{Batch, expect_reply};
-use crate::runtime::messages::{Command, Reply, ShareCommand, ShareReply};
+use oncelog_config::Config;
+use oncelog_engine::batch::check::Keys;
+use oncelog_engine::batch::{Header, build};
+use oncelog_engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
+use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
+use oncelog_engine::coordinator::offsets::OffsetKey;
+use oncelog_engine::group::share::letters::{ENABLE_CONFIG, Envelope, NoTopic, Packing};
+use oncelog_engine::group::share::{DeadRun, Shipment};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::txn::LAST_EPOCH;
+use oncelog_engine::{PartitionId, Producer, Refusal};
+
+use crate::broker::{Batch, expect_reply};
+use crate::messages::{Command, Reply, ShareCommand, ShareReply};
 
 /// What the courier needs of a broker.
-pub(crate) trait Post {
+#[expect(async_fn_in_trait, reason = "the simulator's futures are not Send")]
+pub trait Post {
     async fn request(&self, command: Command) -> Result<Reply, Refusal>;
 
     /// Completes the batch with the records of this partition.
@@ -35,7 +37,7 @@ pub(crate) trait Post {
     fn wall_ms(&self) -> i64;
 }
 
-pub(crate) struct Courier<P> {
+pub struct Courier<P> {
     post: P,
     prefix: String,
     creates_topics: bool,
@@ -47,10 +49,10 @@ pub(crate) struct Courier<P> {
 
 /// What one visit to every window has achieved.
 #[derive(Debug, Default)]
-pub(crate) struct Round {
-    pub(crate) has_advanced: bool,
+pub struct Round {
+    pub has_advanced: bool,
     /// The last window whose letters must be tried again.
-    pub(crate) failure: Option<(OffsetKey, Refusal)>,
+    pub failure: Option<(OffsetKey, Refusal)>,
 }
 
 /// The most memory for a batch that is read, for its decompressed records, and for a batch of letters.
@@ -59,7 +61,7 @@ fn max_batch_bytes(config: &Config) -> usize {
 }
 
 impl<P: Post> Courier<P> {
-    pub(crate) fn new(post: P, config: &Config) -> Self {
+    pub fn new(post: P, config: &Config) -> Self {
         Self {
             post,
             prefix: config.groups.dead_letter_prefix.clone(),
@@ -71,7 +73,7 @@ impl<P: Post> Courier<P> {
     }
 
     /// Waits until letters are owed, and sends one batch of each window. A window that fails does not hold up the others.
-    pub(crate) async fn round(&mut self) -> Result<Round, Refusal> {
+    pub async fn round(&mut self) -> Result<Round, Refusal> {
         self.ask(ShareCommand::AwaitLetters).await?;
         let (mut round, mut after) = (Round::default(), None);
         loop {

@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use oncelog_config::Config;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::group::share::letters::Packing;
+use oncelog_engine::{PartitionId, Refusal};
+
 use super::{Courier, Post, max_batch_bytes};
-use crate::config::Config;
-use crate::engine::batch::contents::Contents;
-use crate::engine::catalog::CreateTopic;
-use crate::engine::group::share::letters::Packing;
-use crate::engine::{PartitionId, Refusal};
-use crate::runtime::broker::{Batch, Broker, Readable};
-use crate::runtime::futures::blocking;
-use crate::runtime::messages::{Command, Reply};
-use crate::runtime::readable::whole_bounds;
+use crate::broker::{Batch, Broker, Readable};
+use crate::futures::blocking;
+use crate::messages::{Command, Reply};
+use crate::readable::whole_bounds;
 
 /// The pause after a round in which no letter could be written.
 const RETRY: Duration = Duration::from_millis(500);

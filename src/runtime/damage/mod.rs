@@ -12,15 +12,16 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use crate::engine::{PartitionId, SortedMap};
-use crate::runtime::partition::published::{Availability, Published, SharedPartition};
-use crate::runtime::retention::SweepMessage;
-use crate::runtime::sleeper::Stopped;
-use crate::store::StoreError;
-use crate::store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
-use crate::store::disk::{Disk, ReplaceError};
-use crate::store::error::is_failed_read;
-use crate::store::names::{DAMAGE_DIR, DAMAGE_FILE};
+use oncelog_engine::{PartitionId, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
+use oncelog_store::disk::{Disk, ReplaceError};
+use oncelog_store::error::is_failed_read;
+use oncelog_store::names::{DAMAGE_DIR, DAMAGE_FILE};
+
+use crate::partition::published::{Availability, Published, SharedPartition};
+use crate::retention::SweepMessage;
+use crate::sleeper::Stopped;
 use repeat::{Outcome, repeat};
 
 /// Further findings in a partition become one that covers its whole log.
@@ -34,7 +35,7 @@ const SCRUB_PAUSE_MS: i64 = 600_000;
 const RECALL_ATTEMPTS: u32 = 60;
 
 /// Called between the steps of a long read.
-pub(crate) type Pause<'a> = &'a mut dyn FnMut() -> Result<(), Stopped>;
+pub type Pause<'a> = &'a mut dyn FnMut() -> Result<(), Stopped>;
 
 #[derive(Default)]
 pub struct Damages {
@@ -253,7 +254,7 @@ impl Damages {
     }
 
     /// Reads the file, if that has not succeeded yet.
-    pub(crate) fn finish_recall(&self, exists: &dyn Fn(PartitionId) -> bool) {
+    pub fn finish_recall(&self, exists: &dyn Fn(PartitionId) -> bool) {
         let _file = self.file.lock();
         let Some(disk) = self.disk.get() else { return };
         let Earlier::Unread { attempts, .. } = self.state.lock().earlier else { return };
@@ -342,7 +343,7 @@ impl Damages {
 /// Reading logs again.
 impl Damages {
     /// Repeats the partition's reads that may succeed by now. It must have been opened.
-    pub(crate) fn recheck(
+    pub fn recheck(
         &self,
         part: PartitionId,
         shared: &Arc<SharedPartition>,
@@ -376,7 +377,7 @@ impl Damages {
 
     /// Reads a whole log after an error that may also have other causes, and records its first damage. Returns the reason
     /// if that is new.
-    pub(crate) fn examine(
+    pub fn examine(
         &self,
         part: PartitionId,
         shared: &Arc<SharedPartition>,

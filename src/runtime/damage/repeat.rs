@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::batch::CodecBudget;
+use oncelog_engine::{Offset, PartitionId};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
+use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, Scrub};
+
 use super::Pause;
-use crate::engine::batch::CodecBudget;
-use crate::engine::{Offset, PartitionId};
-use crate::runtime::partition::published::{Availability, SharedPartition};
-use crate::runtime::readable::{ReadFailure, Readable};
-use crate::runtime::sleeper::Stopped;
-use crate::store::StoreError;
-use crate::store::damage_notes::{DamageNote, ReadAt, ReadKind};
-use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, Scrub};
+use crate::partition::published::{Availability, SharedPartition};
+use crate::readable::{ReadFailure, Readable};
+use crate::sleeper::Stopped;
 
 const STEP_BYTES: usize = 1 << 20;
 

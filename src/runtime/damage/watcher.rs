@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::retention::SweepMessage;
-use crate::runtime::router::Router;
-use crate::runtime::sleeper::{Sleeper, Stopped};
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::retention::SweepMessage;
+use crate::router::Router;
+use crate::sleeper::{Sleeper, Stopped};
 
 /// The pauses after startup are short, so that a broker whose files were put right is ready soon. They double.
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
@@ -73,7 +73,7 @@ impl DamageWatcher {
 
 impl Router {
     /// See [`Damages::store`](super::Damages::store). A failed flush ends the process.
-    pub(in crate::runtime) fn store_damages(&self) {
+    pub fn store_damages(&self) {
         if let Err(error) = self.partitions.damages().store() {
             self.broken(&error);
         }

@@ -1,5 +1,6 @@
+use oncelog_engine::access::{Operation, Principal, ResourceType};
+
 use super::{Denials, LINES_PER_PRINCIPAL, PRINCIPALS};
-use crate::engine::access::{Operation, Principal, ResourceType};
 
 fn admit(denials: &Denials, user: &str, topic: &str, now_ms: i64) -> Option<u64> {
     denials.admit(&Principal::user(user), (Operation::Write, ResourceType::Topic, topic.to_owned()), now_ms)

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use oncelog_config::Durability;
+use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::group::share::DeadRun;
+use oncelog_engine::txn::end::{EndCause, MarkerState, PendingMarkers};
+use oncelog_engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
+use oncelog_metrics::{EndReason, FencingReason, GivenUpFate, Invariant, MarkerError, MarkerResult, Metrics, Phase};
+
 use super::{Decision, Event};
-use crate::config::Durability;
-use crate::engine::coordinator::dead_letters::Buried;
-use crate::engine::group::share::DeadRun;
-use crate::engine::txn::end::{EndCause, MarkerState, PendingMarkers};
-use crate::engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
-use crate::metrics::{EndReason, FencingReason, GivenUpFate, Invariant, MarkerError, MarkerResult, Metrics, Phase};
-use crate::runtime::messages::MarkerStatus;
+use crate::messages::MarkerStatus;
 
 /// The timers of the decisions with pending markers, by decision id. Only the coordinator's events take the lock, so it
 /// is never contended.

@@ -12,12 +12,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::catalog::TopicPlan;
-use crate::engine::coordinator::reset::ResetSummary;
-use crate::engine::{Now, Refusal, TopicId, TransactionalId};
-use crate::metrics::{FaultKind, Metrics};
-use crate::runtime::broker::{Broker, expect_reply, new_topic_id};
-use crate::runtime::messages::{Command, Reply};
+use oncelog_engine::catalog::TopicPlan;
+use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::{Now, Refusal, TopicId, TransactionalId};
+use oncelog_metrics::{FaultKind, Metrics};
+
+use crate::broker::{Broker, expect_reply, new_topic_id};
+use crate::messages::{Command, Reply};
 
 /// The limit on active faults.
 pub const MAX_FAULTS: usize = 100;

@@ -1,8 +1,9 @@
 use std::sync::Arc;
 
+use oncelog_config::Config;
+use oncelog_engine::Now;
+
 use super::*;
-use crate::config::Config;
-use crate::engine::Now;
 
 const END_TXN: i16 = 26;
 const PRODUCE: i16 = 0;

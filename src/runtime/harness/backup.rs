@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use super::Harness;
-use crate::runtime::backup::BackupFiles;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::backup::BackupFiles;
+use crate::messages::{Outgoing, PartitionMessage};
 
 impl Harness {
     /// Begins a backup and lists its files. If any cannot be read, the backup ends at once.
-    pub(crate) fn begin_backup(&mut self) -> Result<Vec<BackupFiles>, String> {
+    pub fn begin_backup(&mut self) -> Result<Vec<BackupFiles>, String> {
         self.part_settings.backups.begin(self.now).expect("no backup is active");
         let listed: Result<_, _> =
             self.parts.values().filter_map(|entry| entry.lifecycle.files(None).transpose()).collect();
         listed.inspect_err(|_| self.end_backup())
     }
 
-    pub(crate) fn end_backup(&mut self) {
+    pub fn end_backup(&mut self) {
         let backups = Arc::clone(&self.part_settings.backups);
         backups.end_with(|part| self.deliver(Outgoing::Partition(part, PartitionMessage::Unlink)));
     }

@@ -5,55 +5,55 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use oncelog_clock::Clock;
+use oncelog_cluster::{ClusterDisk, ClusterRows};
+use oncelog_config::{Config, Durability};
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::coordinator::{CoordinatorLimits, CoordinatorState, Portions};
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::{Now, PartitionId, SortedMap, TopicId};
+use oncelog_metrics::Metrics;
+use oncelog_store::Sizes;
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::{self, Journal, JournaledRows, OpenedJournal};
+use oncelog_store::log::remove_leftovers;
+use oncelog_store::mem_disk::MemDisk;
+use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, WalFile};
+
 use super::store::{Buggy, FakeDb};
 use super::{Db, Harness, HarnessPartition};
-use crate::clock::Clock;
-use crate::config::{Config, Durability};
-use crate::engine::batch::check::TimestampType;
-use crate::engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::coordinator::{CoordinatorLimits, CoordinatorState, Portions};
-use crate::engine::log::segments::partition_dir;
-use crate::engine::log::{Incarnations, Retention, SegmentSettings};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::{Now, PartitionId, SortedMap, TopicId};
-use crate::metrics::Metrics;
-use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
-use crate::runtime::events::Events;
-use crate::runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use crate::runtime::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
-use crate::runtime::partition::load::PartitionSource;
-use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
-use crate::runtime::partitions::Partitions;
-use crate::runtime::recovery::PartitionRecovery;
-use crate::store::Sizes;
-use crate::store::StoreError;
-use crate::store::cluster::{ClusterDisk, ClusterRows};
-use crate::store::disk::Disk;
-use crate::store::journal::{self, Journal, JournaledRows, OpenedJournal};
-use crate::store::log::remove_leftovers;
-use crate::store::mem_disk::MemDisk;
-use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, WalFile};
-#[cfg(test)]
-use crate::store::os_disk::OsDisk;
-use crate::store::space::{Space, SpaceLimits};
-use crate::store::this_boot;
+use crate::coordinator::{Coordinator, CoordinatorSettings};
+use crate::events::Events;
+use crate::group_commit::{CommitStorage, FlushRows, GroupCommit};
+use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
+use crate::partition::load::PartitionSource;
+use crate::partition::{CHECKPOINT_BYTES, PartitionSettings};
+use crate::partitions::Partitions;
+use crate::recovery::PartitionRecovery;
+use oncelog_store::os_disk::OsDisk;
+use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::this_boot;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct HarnessOptions {
-    pub(crate) durability: Durability,
+pub struct HarnessOptions {
+    pub durability: Durability,
     /// With 0 the journal has no files.
-    pub(crate) journal_bytes: u64,
-    pub(crate) id_expiration_ms: i64,
-    pub(crate) protocol: TxnProtocol,
-    pub(crate) segment_bytes: u32,
-    pub(crate) checkpoint_bytes: u64,
-    pub(crate) limits: SpaceLimits,
-    pub(crate) portions: Portions,
+    pub journal_bytes: u64,
+    pub id_expiration_ms: i64,
+    pub protocol: TxnProtocol,
+    pub segment_bytes: u32,
+    pub checkpoint_bytes: u64,
+    pub limits: SpaceLimits,
+    pub portions: Portions,
     /// Those of the disk that the harness creates.
-    pub(crate) sizes: Sizes,
+    pub sizes: Sizes,
     /// It follows from the harness's [`Db`].
-    pub(crate) is_cluster: bool,
+    pub is_cluster: bool,
 }
 
 impl Default for HarnessOptions {
@@ -75,24 +75,23 @@ impl Default for HarnessOptions {
 
 impl Harness {
     /// A harness whose coordinator writes into memory.
-    pub(crate) fn new(options: HarnessOptions) -> Self {
+    pub fn new(options: HarnessOptions) -> Self {
         Self::on(options, Db::Fake(FakeDb::default()))
     }
 
     /// A harness whose coordinator writes into SQLite, in a directory of its own.
-    #[cfg(test)]
-    pub(crate) fn on_sqlite(options: HarnessOptions) -> Self {
+    pub fn on_sqlite(options: HarnessOptions) -> Self {
         let root = Arc::new(tempfile::tempdir().unwrap());
         let (_, _, wal) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), 0).unwrap();
         Self::on(options, Db::Real { root, wal })
     }
 
-    pub(crate) fn on(options: HarnessOptions, db: Db) -> Self {
+    pub fn on(options: HarnessOptions, db: Db) -> Self {
         Self::on_disk(options, db, MemDisk::with_sizes(options.sizes))
     }
 
     /// A harness that starts from what is on a disk.
-    pub(crate) fn on_disk(options: HarnessOptions, db: Db, disk: MemDisk) -> Self {
+    pub fn on_disk(options: HarnessOptions, db: Db, disk: MemDisk) -> Self {
         let options = HarnessOptions { is_cluster: matches!(db, Db::Cluster { .. }), ..options };
         let mut harness = Self {
             now: Now { mono_ms: 0, wall_ms: 1_700_000_000_000 },
@@ -123,7 +122,7 @@ impl Harness {
     }
 
     /// Starts from the contents of the store and the disk. A failure sets `broken`.
-    pub(crate) fn start(&mut self, clean: bool) {
+    pub fn start(&mut self, clean: bool) {
         self.incarnation += 1;
         // The monotonic clock's zero is the process's start.
         self.now.mono_ms = 0;
@@ -142,7 +141,7 @@ impl Harness {
     }
 
     /// The disk of the partitions.
-    pub(crate) fn log_disk(&self) -> Arc<dyn Disk> {
+    pub fn log_disk(&self) -> Arc<dyn Disk> {
         let Db::Cluster { writer: Some(writer), .. } = &self.db else { return Arc::new(self.disk.clone()) };
         Arc::new(ClusterDisk::new(Arc::clone(writer)))
     }
@@ -224,7 +223,6 @@ impl Harness {
         let replay = |store: &mut dyn JournaledRows| journal::start(&disk, space, store, new_journal_id(), bytes);
         Ok(match &mut self.db {
             Db::Fake(db) => (Box::new(db.clone()), replay(db)?, boot),
-            #[cfg(test)]
             Db::Real { root, wal } => {
                 let (mut meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
                 *wal = fresh;
@@ -246,13 +244,13 @@ impl Harness {
     }
 
     /// Counts the stored decisions with pending markers. The harness must be stopped.
-    pub(crate) fn stored_decisions(&mut self) -> Result<usize, StoreError> {
+    pub fn stored_decisions(&mut self) -> Result<usize, StoreError> {
         let (_, started, _) = self.open_store(true, &Arc::clone(&self.part_settings.space))?;
         Ok(started.rows.pending_markers.len())
     }
 
     /// Flushes the store's own files without releasing any waiter.
-    pub(crate) fn sync_rows(&self) -> Result<(), StoreError> {
+    pub fn sync_rows(&self) -> Result<(), StoreError> {
         self.rows_flusher()()
     }
 
@@ -265,7 +263,6 @@ impl Harness {
                     Ok(())
                 });
             }
-            #[cfg(test)]
             Db::Real { wal, .. } => wal.clone(),
             Db::Simulated { wal, .. } => wal.clone().expect("an open store"),
             Db::Cluster { writer, .. } => {
@@ -277,7 +274,7 @@ impl Harness {
     }
 
     /// Shuts down as the server does: releases waiting requests, closes the logs and marks the store clean.
-    pub(crate) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::PrepareStop));
         self.run_until_idle();
         // A cluster's leader writes no recovery points.
@@ -326,11 +323,11 @@ fn log_settings(options: &HarnessOptions) -> SegmentSettings {
     }
 }
 
-pub(crate) fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
+pub fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
     PartitionConfig { log: log_settings(options), timestamp_type: TimestampType::CreateTime, retention }
 }
 
-pub(crate) fn source(
+pub fn source(
     disk: &Arc<dyn Disk>,
     options: &HarnessOptions,
     catalog: &Catalog,
@@ -352,7 +349,7 @@ pub(crate) fn source(
 }
 
 /// Settings for partitions that have neither a journal nor a coordinator.
-pub(crate) fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
+pub fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     let space = Arc::new(Space::new(Arc::clone(&disk), options.limits));
     let storage = CommitStorage {
@@ -404,7 +401,7 @@ fn config(options: &HarnessOptions) -> Config {
     config
 }
 
-pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
+pub fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
     let topics = Defaults {
         case: Case::Distinguished,
         partitions: 1,

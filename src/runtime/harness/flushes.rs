@@ -2,24 +2,25 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::PartitionId;
+use oncelog_store::StoreError;
+use oncelog_store::journal::FILES;
+
 use super::Harness;
-use crate::engine::PartitionId;
-use crate::runtime::group_commit::GroupCommit;
-use crate::store::StoreError;
-use crate::store::journal::FILES;
+use crate::group_commit::GroupCommit;
 
 impl Harness {
-    pub(crate) fn commits(&self) -> &GroupCommit {
+    pub fn commits(&self) -> &GroupCommit {
         &self.part_settings.commits
     }
 
     /// Whether the journal's writer has work that cannot wait.
-    pub(crate) fn is_group_due(&self) -> bool {
+    pub fn is_group_due(&self) -> bool {
         self.group.is_some() || self.commits().idle_at().is_none()
     }
 
     /// Takes a group unless one is taken, so that later entries go into the next. Returns whether there is one now.
-    pub(crate) fn take_group(&mut self) -> bool {
+    pub fn take_group(&mut self) -> bool {
         if self.group.is_none() {
             self.group = self.commits().next_group();
         }
@@ -27,7 +28,7 @@ impl Harness {
     }
 
     /// Writes the group that was taken, or else the next one. A full journal is settled first.
-    pub(crate) fn write_group(&mut self) {
+    pub fn write_group(&mut self) {
         if !self.take_group() && self.commits().has_queued() {
             self.settle();
             assert!(self.take_group() || self.broken.is_some(), "the journal is settled and still takes no group");
@@ -42,21 +43,21 @@ impl Harness {
     }
 
     /// Writes all entries, including those without waiters.
-    pub(crate) fn write_queued(&mut self) {
+    pub fn write_queued(&mut self) {
         while self.broken.is_none() && (self.group.is_some() || self.commits().has_queued()) {
             self.write_group();
         }
     }
 
     /// Takes a settlement unless one is taken, so that later groups go into the next.
-    pub(crate) fn take_settlement(&mut self) {
+    pub fn take_settlement(&mut self) {
         if self.settlement.is_none() {
             self.settlement = self.commits().next_settlement();
         }
     }
 
     /// Flushes the files of the settlement that was taken.
-    pub(crate) fn flush_settlement(&mut self) {
+    pub fn flush_settlement(&mut self) {
         if let Some(settlement) = self.settlement.take().filter(|_| self.broken.is_none())
             && self.survives(self.commits().flush_settlement(&settlement))
         {
@@ -65,7 +66,7 @@ impl Harness {
     }
 
     /// Flushes the files of all groups written so far.
-    pub(crate) fn settle(&mut self) {
+    pub fn settle(&mut self) {
         self.flush_settlement();
         if self.broken.is_none() && self.survives(self.commits().settle()) {
             self.record(|| "settle".to_owned());
@@ -73,7 +74,7 @@ impl Harness {
     }
 
     /// Grows the idle half of the journal by one step, if it should grow.
-    pub(crate) fn extend(&mut self) {
+    pub fn extend(&mut self) {
         if self.broken.is_some() || self.settlement.is_some() {
             return;
         }
@@ -86,7 +87,7 @@ impl Harness {
     }
 
     /// Flushes a partition's own file, if it has an append that the journal did not take.
-    pub(crate) fn sync_part(&mut self, part: PartitionId) {
+    pub fn sync_part(&mut self, part: PartitionId) {
         let Some(entry) = self.parts.get_mut(&part).filter(|_| self.broken.is_none()) else { return };
         let Some(syncing) = entry.sync.take() else { return };
         let (shared, mut outbox) = (Arc::clone(&entry.shared), Vec::new());
@@ -111,6 +112,6 @@ impl Harness {
 
 /// Whether the process stopped because a journal write hit a full disk. Only a copy-on-write file system refuses an
 /// overwrite, and by then the entries cannot be undone.
-pub(crate) fn is_journal_full(why: &str) -> bool {
+pub fn is_journal_full(why: &str) -> bool {
     FILES.iter().any(|name| why.contains(name)) && why.to_lowercase().contains("space")
 }

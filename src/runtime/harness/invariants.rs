@@ -1,15 +1,16 @@
 //! Invariants that must hold after every step (T-1202), and at the end of a run.
 
+use oncelog_engine::txn::TxnState;
+use oncelog_engine::txn::end::MarkerState;
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
+
 use super::Harness;
-use crate::engine::txn::TxnState;
-use crate::engine::txn::end::MarkerState;
-use crate::engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
-use crate::runtime::coordinator::CoordinatorTurn;
-use crate::runtime::partition::published::{Availability, Published};
+use crate::coordinator::CoordinatorTurn;
+use crate::partition::published::{Availability, Published};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]
-pub(crate) struct ReaderHistory {
+pub struct ReaderHistory {
     views: SortedMap<PartitionId, Published>,
     /// Every offset that readers were given, with what was there.
     given: SortedMap<(PartitionId, Offset), Vec<u8>>,
@@ -19,7 +20,7 @@ pub(crate) struct ReaderHistory {
 
 impl ReaderHistory {
     /// Checks every partition against the history, and extends the history.
-    pub(crate) fn check(&mut self, harness: &Harness) {
+    pub fn check(&mut self, harness: &Harness) {
         let parts: Vec<PartitionId> = harness.parts.keys().copied().collect();
         for part in parts {
             let view = harness.published(part);
@@ -56,7 +57,7 @@ impl ReaderHistory {
 }
 
 /// T-1202 (2), (3): every open transaction of a log is one that the coordinator knows.
-pub(crate) fn nothing_hangs(harness: &Harness) {
+pub fn nothing_hangs(harness: &Harness) {
     let coordinator = &harness.owner.as_ref().expect("an owner").state;
     for (part, entry) in &harness.parts {
         // A partition that is not served yet aborts its orphans first.
@@ -78,7 +79,7 @@ pub(crate) fn nothing_hangs(harness: &Harness) {
 }
 
 /// T-1202 (4): nothing is stored twice.
-pub(crate) fn nothing_twice(harness: &Harness, part: PartitionId) {
+pub fn nothing_twice(harness: &Harness, part: PartitionId) {
     let mut seen = SortedSet::new();
     for found in harness.read(part, false).into_iter().filter(|found| found.marker.is_none()) {
         if let Some(producer) = found.header.producer() {
@@ -90,7 +91,7 @@ pub(crate) fn nothing_twice(harness: &Harness, part: PartitionId) {
 
 /// Asserts that a turn decides to commit only transactions whose records are all on disk. A client could tell that only after
 /// a power cut at just this moment.
-pub(crate) fn commits_follow_their_records(harness: &Harness, turn: &CoordinatorTurn) {
+pub fn commits_follow_their_records(harness: &Harness, turn: &CoordinatorTurn) {
     for (part, requests) in &turn.markers {
         let owner = harness.parts.get(part).and_then(|partition| partition.lifecycle.owner());
         for (_, request) in requests.iter().filter(|(_, request)| request.outcome == Outcome::Commit && !request.redo) {
@@ -101,7 +102,7 @@ pub(crate) fn commits_follow_their_records(harness: &Harness, turn: &Coordinator
 }
 
 /// Asserts that no marker or offset is pending, no transaction is open, and no reader is held back.
-pub(crate) fn all_idle(harness: &Harness) {
+pub fn all_idle(harness: &Harness) {
     let coordinator = &harness.owner.as_ref().expect("an owner").state;
     assert_eq!(coordinator.pending_decisions().count(), 0, "P6: markers stay pending");
     for (id, txn) in coordinator.txns.iter() {

@@ -4,13 +4,12 @@
 //! inspect the state or cut the power between any two steps. Its results apply to the real broker, whose threads only
 //! deliver messages and wait. The unit tests are in `tests/`, and the other files here support them.
 
-#[cfg(simulator)]
 mod backup;
-pub(crate) mod build;
-pub(crate) mod flushes;
-pub(crate) mod invariants;
-pub(crate) mod requests;
-pub(crate) mod store;
+pub mod build;
+pub mod flushes;
+pub mod invariants;
+pub mod requests;
+pub mod store;
 #[cfg(test)]
 mod tests;
 
@@ -18,21 +17,22 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::engine::catalog::Catalog;
-use crate::engine::log::segments::partition_dir;
-use crate::engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::coordinator::Coordinator;
-use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
-use crate::runtime::partition::lifecycle::Lifecycle;
-use crate::runtime::partition::ownerless::reply_gone;
-use crate::runtime::partition::published::{Published, SharedPartition};
-use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
-use crate::store::cluster::Writer;
-use crate::store::journal::{Group, Settlement};
-use crate::store::mem_disk::{MemDisk, PowerCut};
-use crate::store::meta::WalFile;
-use crate::store::{StoreError, this_boot};
+use oncelog_cluster::Writer;
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
+use oncelog_store::journal::{Group, Settlement};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::meta::WalFile;
+use oncelog_store::{StoreError, this_boot};
+
+use crate::coordinator::Coordinator;
+use crate::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
+use crate::partition::lifecycle::Lifecycle;
+use crate::partition::ownerless::reply_gone;
+use crate::partition::published::{Published, SharedPartition};
+use crate::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use build::HarnessOptions;
 use store::FakeDb;
 
@@ -43,11 +43,10 @@ const TURNS_MAX: usize = 5_000;
 const RETRY_MS: i64 = 1_000;
 
 /// Where the coordinator's rows are.
-pub(crate) enum Db {
+pub enum Db {
     /// Rows in memory.
     Fake(FakeDb),
     /// SQLite on a directory of its own, which no power cut hits.
-    #[cfg(test)]
     Real { root: Arc<tempfile::TempDir>, wal: WalFile },
     /// SQLite on the simulated disk. `mount` returns the path under which SQLite finds that disk.
     Simulated { mount: fn(&MemDisk) -> PathBuf, wal: Option<WalFile> },
@@ -55,52 +54,52 @@ pub(crate) enum Db {
     Cluster { take_over: TakeOver, writer: Option<Arc<Writer>> },
 }
 
-pub(crate) type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<Writer>, MemDisk)>;
+pub type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<Writer>, MemDisk)>;
 
 /// A partition with its mailbox and its pending flush.
-pub(crate) struct HarnessPartition {
-    pub(crate) lifecycle: Lifecycle,
-    pub(crate) shared: Arc<SharedPartition>,
-    pub(crate) mailbox: VecDeque<PartitionMessage>,
-    pub(crate) sync: Option<PendingFlush>,
+pub struct HarnessPartition {
+    pub lifecycle: Lifecycle,
+    pub shared: Arc<SharedPartition>,
+    pub mailbox: VecDeque<PartitionMessage>,
+    pub sync: Option<PendingFlush>,
 }
 
 /// A broker without its network layer and threads.
-pub(crate) struct Harness {
-    pub(crate) now: Now,
-    pub(crate) options: HarnessOptions,
-    pub(crate) incarnation: i32,
+pub struct Harness {
+    pub now: Now,
+    pub options: HarnessOptions,
+    pub incarnation: i32,
     /// In cluster mode this is the cache; see [`Harness::log_disk`].
-    pub(crate) disk: MemDisk,
-    pub(crate) db: Db,
-    pub(crate) owner: Option<Coordinator>,
+    pub disk: MemDisk,
+    pub db: Db,
+    pub owner: Option<Coordinator>,
     /// The group that the journal's writer has taken and not written yet.
-    pub(crate) group: Option<Group>,
+    pub group: Option<Group>,
     /// The settlement that the settler has taken and not flushed yet.
-    pub(crate) settlement: Option<Settlement>,
+    pub settlement: Option<Settlement>,
     /// The number of the coordinator's last commit.
-    pub(crate) written: u64,
-    pub(crate) part_settings: PartitionSettings,
-    pub(crate) parts: SortedMap<PartitionId, HarnessPartition>,
+    pub written: u64,
+    pub part_settings: PartitionSettings,
+    pub parts: SortedMap<PartitionId, HarnessPartition>,
     /// The coordinator finds these partitions in a turn, so their seals go through their mailboxes.
-    pub(crate) busy: Vec<PartitionId>,
-    pub(crate) catalog: Arc<Catalog>,
-    pub(crate) inbox: VecDeque<CoordinatorMessage>,
-    pub(crate) request_count: u64,
-    pub(crate) replies: SortedMap<ReplyTo, Reply>,
+    pub busy: Vec<PartitionId>,
+    pub catalog: Arc<Catalog>,
+    pub inbox: VecDeque<CoordinatorMessage>,
+    pub request_count: u64,
+    pub replies: SortedMap<ReplyTo, Reply>,
     /// One line for each step and message, if `tracing` is set.
-    pub(crate) trace: Vec<String>,
-    pub(crate) tracing: bool,
-    pub(crate) broken: Option<String>,
+    pub trace: Vec<String>,
+    pub tracing: bool,
+    pub broken: Option<String>,
     /// The failure that a process passes to the one that replaces it, if it lost writes and could not record that.
-    pub(crate) unrecorded_failure: Option<String>,
-    pub(crate) coordinator_turns: usize,
+    pub unrecorded_failure: Option<String>,
+    pub coordinator_turns: usize,
     /// The number of consecutive coordinator turns that left an empty inbox and an overdue deadline.
-    pub(crate) overdue_turns: usize,
+    pub overdue_turns: usize,
 }
 
 impl Harness {
-    pub(crate) fn record(&mut self, line: impl FnOnce() -> String) {
+    pub fn record(&mut self, line: impl FnOnce() -> String) {
         if self.tracing {
             let line = line();
             self.trace.push(line);
@@ -108,7 +107,7 @@ impl Harness {
     }
 
     /// Returns whether the power is off. If so, the caller must discard the results of its step.
-    pub(crate) fn lost_power(&mut self) -> bool {
+    pub fn lost_power(&mut self) -> bool {
         let off = self.disk.power().is_off();
         if off && self.broken.is_none() {
             self.fail("the power is off");
@@ -119,12 +118,12 @@ impl Harness {
     // ---- steps ----
 
     /// The coordinator takes everything in its inbox.
-    pub(crate) fn turn_coordinator(&mut self) {
+    pub fn turn_coordinator(&mut self) {
         self.turn_coordinator_with(usize::MAX);
     }
 
     /// The coordinator takes the first messages of its inbox.
-    pub(crate) fn turn_coordinator_with(&mut self, messages: usize) {
+    pub fn turn_coordinator_with(&mut self, messages: usize) {
         if self.broken.is_some() {
             return;
         }
@@ -160,7 +159,7 @@ impl Harness {
     }
 
     /// A partition takes everything in its mailbox.
-    pub(crate) fn turn_part(&mut self, part: PartitionId) {
+    pub fn turn_part(&mut self, part: PartitionId) {
         if self.broken.is_some() {
             return;
         }
@@ -185,7 +184,7 @@ impl Harness {
     }
 
     /// Runs the coordinator's idle work.
-    pub(crate) fn tidy(&mut self) {
+    pub fn tidy(&mut self) {
         let Some(owner) = self.owner.as_mut().filter(|_| self.broken.is_none()) else { return };
         if let Err(error) = owner.maintain(true) {
             return self.fail(&error.to_string());
@@ -195,7 +194,7 @@ impl Harness {
 
     /// Advances the clock without running anything. Like the disk monitor, it wakes the partitions that have work to
     /// retry once a second.
-    pub(crate) fn advance(&mut self, ms: i64) {
+    pub fn advance(&mut self, ms: i64) {
         if (self.now.mono_ms + ms) / RETRY_MS > self.now.mono_ms / RETRY_MS {
             let waiting = self.parts.values_mut().filter(|entry| entry.lifecycle.waits_for_space());
             waiting.for_each(|entry| entry.mailbox.push_back(PartitionMessage::Load));
@@ -205,7 +204,7 @@ impl Harness {
 
     // ---- many steps ----
 
-    pub(crate) fn run_until_idle(&mut self) {
+    pub fn run_until_idle(&mut self) {
         for _ in 0..TURNS_MAX {
             if !self.step_anything() {
                 return;
@@ -214,7 +213,7 @@ impl Harness {
         panic!("the harness does not become idle: {:#?}", self.trace.iter().rev().take(20).collect::<Vec<_>>());
     }
 
-    pub(crate) fn step_anything(&mut self) -> bool {
+    pub fn step_anything(&mut self) -> bool {
         if self.broken.is_some() {
             return false;
         }
@@ -239,7 +238,7 @@ impl Harness {
     }
 
     /// One turn may leave another deadline overdue, but many in a row mean that the coordinator is spinning.
-    pub(crate) fn check_no_spin(&mut self) {
+    pub fn check_no_spin(&mut self) {
         if !self.inbox.is_empty() || !self.is_due() {
             self.overdue_turns = 0;
             return;
@@ -249,13 +248,13 @@ impl Harness {
         assert!(self.overdue_turns < 8, "the coordinator spins: now {}, deadline {deadline:?}", self.now.mono_ms);
     }
 
-    pub(crate) fn is_due(&self) -> bool {
+    pub fn is_due(&self) -> bool {
         let deadline = self.owner.as_ref().and_then(Coordinator::deadline_mono_ms);
         deadline.is_some_and(|at| at <= self.now.mono_ms)
     }
 
     /// Advances the clock and runs everything at its deadline. Journal entries without waiters are written too.
-    pub(crate) fn run_for(&mut self, ms: i64) {
+    pub fn run_for(&mut self, ms: i64) {
         let end = self.now.mono_ms + ms;
         loop {
             self.run_until_idle();
@@ -269,13 +268,13 @@ impl Harness {
         }
     }
 
-    pub(crate) fn find(&self, wanted: impl Fn(&HarnessPartition) -> bool) -> Option<PartitionId> {
+    pub fn find(&self, wanted: impl Fn(&HarnessPartition) -> bool) -> Option<PartitionId> {
         self.parts.iter().find(|(_, entry)| wanted(entry)).map(|(part, _)| *part)
     }
 
     // ---- delivery ----
 
-    pub(crate) fn deliver(&mut self, outgoing: Outgoing) {
+    pub fn deliver(&mut self, outgoing: Outgoing) {
         self.record(|| describe(&outgoing));
         match outgoing {
             Outgoing::Reply(to, reply) => {
@@ -293,7 +292,7 @@ impl Harness {
         }
     }
 
-    pub(crate) fn apply_catalog(&mut self, update: CatalogUpdate) {
+    pub fn apply_catalog(&mut self, update: CatalogUpdate) {
         for (part, row) in &update.created {
             let source =
                 build::source(&self.log_disk(), &self.options, &update.catalog, row).expect("its topic is in the news");
@@ -314,7 +313,7 @@ impl Harness {
         assert!(missing.is_empty(), "the catalog lists partitions that were never added: {missing:?}");
     }
 
-    pub(crate) fn fail(&mut self, why: &str) {
+    pub fn fail(&mut self, why: &str) {
         self.record(|| format!("broken: {why}"));
         self.broken = Some(why.to_owned());
         let may_have_lost =
@@ -327,66 +326,65 @@ impl Harness {
 
     // ---- inspection ----
 
-    #[cfg(simulator)]
-    pub(crate) fn coordinator(&self) -> &crate::engine::coordinator::CoordinatorState {
+    pub fn coordinator(&self) -> &oncelog_engine::coordinator::CoordinatorState {
         &self.owner.as_ref().expect("an owner").state
     }
 
-    pub(crate) fn published(&self, part: PartitionId) -> Published {
+    pub fn published(&self, part: PartitionId) -> Published {
         self.parts.get(&part).expect("a partition").shared.published()
     }
 
-    pub(crate) fn high_watermark(&self, part: PartitionId) -> Offset {
+    pub fn high_watermark(&self, part: PartitionId) -> Offset {
         self.published(part).high_watermark
     }
 
-    pub(crate) fn last_stable(&self, part: PartitionId) -> Offset {
+    pub fn last_stable(&self, part: PartitionId) -> Offset {
         self.published(part).last_stable
     }
 
     /// Returns the owner's log end, or the published one if there is no owner.
-    pub(crate) fn log_end(&self, part: PartitionId) -> Offset {
+    pub fn log_end(&self, part: PartitionId) -> Offset {
         let Some(entry) = self.parts.get(&part) else { return 0 };
         entry.lifecycle.owner().map_or_else(|| entry.shared.published().high_watermark, PartitionOwner::log_end)
     }
 
-    pub(crate) fn log_dir(&self, part: PartitionId) -> PathBuf {
+    pub fn log_dir(&self, part: PartitionId) -> PathBuf {
         let (topic, index) = self.catalog.part(part).expect("a partition");
         PathBuf::from(partition_dir(topic.name.as_str(), index))
     }
 
     /// Returns the index of the first trace line that begins with `prefix`.
-    pub(crate) fn when(&self, prefix: &str) -> usize {
+    pub fn when(&self, prefix: &str) -> usize {
         let found = self.trace.iter().position(|line| line.starts_with(prefix));
         found.unwrap_or_else(|| panic!("{prefix} did not happen: {:#?}", self.trace))
     }
 
     /// Whether a trace line begins with `prefix`.
-    pub(crate) fn happened(&self, prefix: &str) -> bool {
+    pub fn happened(&self, prefix: &str) -> bool {
         self.trace.iter().any(|line| line.starts_with(prefix))
     }
 
     /// The end of the trace.
-    pub(crate) fn tail(&self) -> &[String] {
+    pub fn tail(&self) -> &[String] {
         &self.trace[self.trace.len().saturating_sub(60)..]
     }
 
     // ---- crashes ----
 
     /// Kills and restarts the process. Unflushed data survives, but a later power cut can still lose it.
-    pub(crate) fn kill_and_restart(&mut self) {
+    pub fn kill_and_restart(&mut self) {
         let disk = self.disk.killed();
         self.restart(disk, usize::MAX);
     }
 
     /// Cuts the power and restarts. `cut` decides which unflushed data survives, and `extra` unflushed commits are
     /// kept.
-    pub(crate) fn cut_and_restart(&mut self, cut: PowerCut, extra: usize) {
+    pub fn cut_and_restart(&mut self, cut: PowerCut, extra: usize) {
         let disk = self.disk.crash(cut);
         self.restart(disk, extra);
     }
 
-    pub(crate) fn restart(&mut self, disk: MemDisk, extra: usize) {
+    pub fn restart(&mut self, disk: MemDisk, extra: usize) {
         // The old process's handles still refer to the old disk, so dropping them cannot affect the new one.
         self.owner = None;
         self.parts.clear();
@@ -396,7 +394,6 @@ impl Harness {
                 let (least, most) = db.may_keep();
                 Db::Fake(db.after_cut(least.saturating_add(extra).min(most)))
             }
-            #[cfg(test)]
             Db::Real { root, wal } => Db::Real { root: Arc::clone(root), wal: wal.clone() },
             Db::Simulated { mount, .. } => Db::Simulated { mount: *mount, wal: None },
             Db::Cluster { take_over, .. } => Db::Cluster { take_over: take_over.clone(), writer: None },

@@ -4,75 +4,81 @@
 
 use bytes::Bytes;
 
-use super::build::log_config;
-use super::{Db, FakeDb, Harness};
-use crate::engine::batch::check::TimestampType;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::batch::{Header, marker};
-use crate::engine::catalog::CreateTopic;
-use crate::engine::coordinator::describe::TxnDescription;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
-use crate::engine::log::Retention;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::txn::{Addition, ConsumerOffset};
-use crate::engine::{
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::coordinator::describe::TxnDescription;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
+use oncelog_engine::log::Retention;
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
     TransactionalId,
 };
-use crate::runtime::messages::{
+use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
+use oncelog_store::meta::CoordinatorStore;
+
+use super::build::log_config;
+use super::{Db, FakeDb, Harness};
+use crate::messages::{
     Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
     StateQuery, TopicKey,
 };
-use crate::store::log::{LogRead, ReadMode, ReadOutcome};
-use crate::store::meta::CoordinatorStore;
 
 /// One batch, as a reader finds it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ReadBatch {
-    pub(crate) header: Header,
+pub struct ReadBatch {
+    pub header: Header,
     /// For a marker, how the transaction ended.
-    pub(crate) marker: Option<Outcome>,
+    pub marker: Option<Outcome>,
     /// The records' bytes.
-    pub(crate) payload: Vec<u8>,
+    pub payload: Vec<u8>,
 }
 
 /// Identifies a batch by its producer and its sequence number.
-pub(crate) type BatchId = (Producer, i32);
+pub type BatchId = (Producer, i32);
 
-pub(crate) fn id(name: &str) -> TransactionalId {
+pub fn id(name: &str) -> TransactionalId {
     TransactionalId::from(name)
 }
 
-pub(crate) fn group(name: &str) -> GroupId {
+pub fn group(name: &str) -> GroupId {
     GroupId::from(name)
 }
 
-pub(crate) fn no_member() -> MemberClaim {
+pub fn no_member() -> MemberClaim {
     MemberClaim { generation: -1, member: MemberId::from(""), instance: None }
 }
 
-pub(crate) fn at(offset: Offset) -> ConsumerOffset {
+pub fn at(offset: Offset) -> ConsumerOffset {
     ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
 }
 
 impl Harness {
-    pub(crate) fn send(&mut self, command: Command) -> ReplyTo {
+    pub fn plain(&mut self, value: &str, part: PartitionId) -> Result<i64, Refusal> {
+        let to = self.send_plain(value, part);
+        self.run_until_idle();
+        self.produced(to).map(|produced| produced.base_offset)
+    }
+
+    pub fn send(&mut self, command: Command) -> ReplyTo {
         let to = self.next_reply_to();
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, command.into())));
         to
     }
 
-    pub(crate) fn next_reply_to(&mut self) -> ReplyTo {
+    pub fn next_reply_to(&mut self) -> ReplyTo {
         self.request_count += 1;
         ReplyTo(self.request_count)
     }
 
-    pub(crate) fn fake(&self) -> FakeDb {
+    pub fn fake(&self) -> FakeDb {
         match &self.db {
             Db::Fake(db) => db.clone(),
-            #[cfg(test)]
             Db::Real { .. } => panic!("this harness writes into SQLite"),
             Db::Simulated { .. } | Db::Cluster { .. } => panic!("this harness writes into SQLite"),
         }
@@ -80,27 +86,21 @@ impl Harness {
 
     // ---- sending without running any step ----
 
-    pub(crate) fn send_init(&mut self, name: &str, timeout_ms: i32) -> ReplyTo {
+    pub fn send_init(&mut self, name: &str, timeout_ms: i32) -> ReplyTo {
         self.send(Command::InitProducer { id: Some(id(name)), timeout_ms, expected: None, client: None })
     }
 
-    pub(crate) fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
+    pub fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
         let addition = Addition::of_parts(parts.iter().copied());
         self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
-    pub(crate) fn send_add_group(&mut self, name: &str, producer: Producer, of: &str) -> ReplyTo {
+    pub fn send_add_group(&mut self, name: &str, producer: Producer, of: &str) -> ReplyTo {
         let addition = Addition::Group(group(of));
         self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
-    pub(crate) fn send_stage(
-        &mut self,
-        name: &str,
-        producer: Producer,
-        of: &str,
-        offset: (PartitionId, Offset),
-    ) -> ReplyTo {
+    pub fn send_stage(&mut self, name: &str, producer: Producer, of: &str, offset: (PartitionId, Offset)) -> ReplyTo {
         let offsets = vec![(offset.0, at(offset.1))];
         let (id, group, claim) = (id(name), group(of), no_member());
         self.send(Command::StageOffsets(StageOffsets {
@@ -114,7 +114,7 @@ impl Harness {
         }))
     }
 
-    pub(crate) fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
+    pub fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
         let (group, claim, offsets) = (group(of), no_member(), vec![(part, at(offset))]);
         self.send(Command::CommitOffsets(CommitOffsets {
             group,
@@ -125,20 +125,20 @@ impl Harness {
         }))
     }
 
-    pub(crate) fn send_end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> ReplyTo {
+    pub fn send_end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> ReplyTo {
         self.send(Command::EndTxn { id: id(name), producer, outcome, protocol: TxnProtocol::Classic, client: None })
     }
 
-    pub(crate) fn send_verify(&mut self, name: &str, producer: Producer, part: PartitionId) -> ReplyTo {
+    pub fn send_verify(&mut self, name: &str, producer: Producer, part: PartitionId) -> ReplyTo {
         self.send(Command::Verify { id: id(name), producer, part })
     }
 
-    pub(crate) fn send_delete(&mut self, topic: &str) -> ReplyTo {
+    pub fn send_delete(&mut self, topic: &str) -> ReplyTo {
         self.send(Command::DeleteTopics(vec![TopicKey::Name(TopicName::from(topic))]))
     }
 
     /// Sends a transactional batch of one record.
-    pub(crate) fn send_produce(&mut self, name: &str, (producer, sequence): BatchId, part: PartitionId) -> ReplyTo {
+    pub fn send_produce(&mut self, name: &str, (producer, sequence): BatchId, part: PartitionId) -> ReplyTo {
         let value = format!("{name} {} {} {sequence}", producer.id, producer.epoch);
         let header = Header {
             attributes: 0x10,
@@ -151,22 +151,16 @@ impl Harness {
     }
 
     /// Sends a batch of one record without a producer id.
-    pub(crate) fn send_plain(&mut self, value: &str, part: PartitionId) -> ReplyTo {
+    pub fn send_plain(&mut self, value: &str, part: PartitionId) -> ReplyTo {
         self.send_append(header(1), None, value, part)
     }
 
-    pub(crate) fn send_append(
-        &mut self,
-        header: Header,
-        name: Option<&str>,
-        value: &str,
-        part: PartitionId,
-    ) -> ReplyTo {
+    pub fn send_append(&mut self, header: Header, name: Option<&str>, value: &str, part: PartitionId) -> ReplyTo {
         let batch = assemble(&header, &encode(&[Entry { value: Some(value.into()), ..Entry::default() }]));
         self.send_batch(Bytes::from(batch), name, part)
     }
 
-    pub(crate) fn send_batch(&mut self, batch: Bytes, name: Option<&str>, part: PartitionId) -> ReplyTo {
+    pub fn send_batch(&mut self, batch: Bytes, name: Option<&str>, part: PartitionId) -> ReplyTo {
         let to = self.next_reply_to();
         let append = Append {
             to: Some(to),
@@ -183,17 +177,17 @@ impl Harness {
 
     // ---- replies ----
 
-    pub(crate) fn has_reply(&self, to: ReplyTo) -> bool {
+    pub fn has_reply(&self, to: ReplyTo) -> bool {
         self.replies.contains_key(&to)
     }
 
-    pub(crate) fn take_reply(&mut self, to: ReplyTo) -> Reply {
+    pub fn take_reply(&mut self, to: ReplyTo) -> Reply {
         let reply = self.replies.remove(&to);
         reply.unwrap_or_else(|| panic!("{to:?} is not answered: {:#?}", self.trace))
     }
 
     /// Takes a reply that is either success or a refusal.
-    pub(crate) fn status(&mut self, to: ReplyTo) -> Result<(), Refusal> {
+    pub fn status(&mut self, to: ReplyTo) -> Result<(), Refusal> {
         match self.take_reply(to) {
             Reply::Done => Ok(()),
             Reply::Refused(refusal) => Err(refusal),
@@ -202,7 +196,7 @@ impl Harness {
     }
 
     /// Takes the reply to an append. Unlike the broker, it does not retry an unverified batch.
-    pub(crate) fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
+    pub fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
         match self.take_reply(to) {
             Reply::Produced(produced) => Ok(produced),
             Reply::Refused(refusal) | Reply::RefusedAt(refusal, _) => Err(refusal),
@@ -212,13 +206,13 @@ impl Harness {
 
     // ---- sending, running until idle, and taking the reply ----
 
-    pub(crate) fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
+    pub fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
         let mut topic_id = [7; 16];
         topic_id.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
         self.topic_as(TopicId(topic_id), name, partitions)
     }
 
-    pub(crate) fn topic_as(&mut self, topic_id: TopicId, name: &str, partitions: i32) -> Vec<PartitionId> {
+    pub fn topic_as(&mut self, topic_id: TopicId, name: &str, partitions: i32) -> Vec<PartitionId> {
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let to = self.send(Command::CreateTopics(vec![(spec, topic_id)]));
         self.run_until_idle();
@@ -228,17 +222,17 @@ impl Harness {
         topic.parts.clone()
     }
 
-    pub(crate) fn init(&mut self, name: &str) -> Producer {
+    pub fn init(&mut self, name: &str) -> Producer {
         self.init_with(name, 60_000)
     }
 
-    pub(crate) fn init_with(&mut self, name: &str, timeout_ms: i32) -> Producer {
+    pub fn init_with(&mut self, name: &str, timeout_ms: i32) -> Producer {
         let to = self.send_init(name, timeout_ms);
         self.run_until_idle();
         self.producer_reply(to).expect("an owner")
     }
 
-    pub(crate) fn producer_reply(&mut self, to: ReplyTo) -> Result<Producer, Refusal> {
+    pub fn producer_reply(&mut self, to: ReplyTo) -> Result<Producer, Refusal> {
         match self.take_reply(to) {
             Reply::Producer(producer) => Ok(producer),
             Reply::Refused(refusal) => Err(refusal),
@@ -246,19 +240,19 @@ impl Harness {
         }
     }
 
-    pub(crate) fn add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) {
+    pub fn add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) {
         let to = self.send_add(name, producer, parts);
         self.run_until_idle();
         self.status(to).expect("added");
     }
 
-    pub(crate) fn produce(&mut self, name: &str, batch: BatchId, part: PartitionId) -> Offset {
+    pub fn produce(&mut self, name: &str, batch: BatchId, part: PartitionId) -> Offset {
         let to = self.send_produce(name, batch, part);
         self.run_until_idle();
         self.produced(to).expect("produced").base_offset
     }
 
-    pub(crate) fn stage(&mut self, name: &str, producer: Producer, of: &str, offset: (PartitionId, Offset)) {
+    pub fn stage(&mut self, name: &str, producer: Producer, of: &str, offset: (PartitionId, Offset)) {
         let added = self.send_add_group(name, producer, of);
         self.run_until_idle();
         self.status(added).expect("added");
@@ -267,13 +261,13 @@ impl Harness {
         self.status(staged).expect("staged");
     }
 
-    pub(crate) fn end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> Result<(), Refusal> {
+    pub fn end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> Result<(), Refusal> {
         let to = self.send_end(name, producer, outcome);
         self.run_until_idle();
         self.status(to)
     }
 
-    pub(crate) fn offset(&mut self, of: &str, part: PartitionId, stable: bool) -> OffsetLookup {
+    pub fn offset(&mut self, of: &str, part: PartitionId, stable: bool) -> OffsetLookup {
         let command =
             Command::FetchOffsets { group: group(of), member: None, parts: Some(vec![part]), require_stable: stable };
         let to = self.send(command);
@@ -282,14 +276,14 @@ impl Harness {
         offsets.into_iter().next().expect("one").1
     }
 
-    pub(crate) fn described(&mut self, name: &str) -> TxnDescription {
+    pub fn described(&mut self, name: &str) -> TxnDescription {
         let to = self.send(Command::Query(StateQuery::Txns(vec![id(name)])));
         self.run_until_idle();
         let Reply::Txns(txns) = self.take_reply(to) else { panic!("not transactions") };
         txns.into_iter().next().expect("one").expect("known")
     }
 
-    pub(crate) fn group_reply(&mut self, to: ReplyTo) -> GroupReply {
+    pub fn group_reply(&mut self, to: ReplyTo) -> GroupReply {
         match self.take_reply(to) {
             Reply::Group(reply) => *reply,
             other => panic!("{to:?}: {other:?}"),
@@ -299,7 +293,7 @@ impl Harness {
     // ---- readers ----
 
     /// Reads all batches below the high watermark, or below the last stable offset if `committed` is set.
-    pub(crate) fn read(&self, part: PartitionId, committed: bool) -> Vec<ReadBatch> {
+    pub fn read(&self, part: PartitionId, committed: bool) -> Vec<ReadBatch> {
         let entry = self.parts.get(&part).expect("a partition");
         let view = entry.shared.published();
         if view.high_watermark < 0 {
@@ -310,19 +304,19 @@ impl Harness {
     }
 
     /// Runs a test's own read. In cluster mode that can write to the cache.
-    pub(crate) fn without_faults<T>(&self, read: impl FnOnce() -> T) -> T {
+    pub fn without_faults<T>(&self, read: impl FnOnce() -> T) -> T {
         self.disk.power().suspended(|| self.disk.faults().suspended(read))
     }
 
     /// Reads every batch from the one that holds `from` on, up to `limit`.
-    pub(crate) fn read_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
+    pub fn read_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
         let read = self.without_faults(|| try_read_span(&reader, from, limit));
         read.unwrap_or_else(|error| panic!("{part:?} cannot be read: {error}: {:#?}", self.tail()))
     }
 
     /// Returns what a read_committed consumer delivers, without markers and aborted batches.
-    pub(crate) fn read_committed(&self, part: PartitionId) -> Vec<ReadBatch> {
+    pub fn read_committed(&self, part: PartitionId) -> Vec<ReadBatch> {
         let Some(entry) = self.parts.get(&part) else { return Vec::new() };
         let view = entry.shared.published();
         if view.high_watermark < 0 {
@@ -332,7 +326,7 @@ impl Harness {
     }
 
     /// As [`read_committed`](Self::read_committed), for one fetch of `from..limit`.
-    pub(crate) fn committed_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
+    pub fn committed_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
         let aborted = self.without_faults(|| reader.aborted(from, limit, ReadMode::Block));
         let aborted = aborted.unwrap().expect("in memory");
@@ -340,7 +334,7 @@ impl Harness {
     }
 
     /// Returns the producer, outcome and offset of every visible marker.
-    pub(crate) fn markers(&self, part: PartitionId) -> Vec<(Producer, Outcome, Offset)> {
+    pub fn markers(&self, part: PartitionId) -> Vec<(Producer, Outcome, Offset)> {
         let found = self.read(part, false).into_iter();
         found
             .filter_map(|found| {
@@ -352,11 +346,11 @@ impl Harness {
 }
 
 /// As [`Harness::read_span`], for any log.
-pub(crate) fn try_read_span(
-    reader: &crate::store::log::LogReader,
+pub fn try_read_span(
+    reader: &oncelog_store::log::LogReader,
     mut from: Offset,
     limit: Offset,
-) -> Result<Vec<ReadBatch>, crate::store::StoreError> {
+) -> Result<Vec<ReadBatch>, oncelog_store::StoreError> {
     let mut found = Vec::new();
     while from < limit {
         let request = LogRead {
@@ -376,8 +370,8 @@ pub(crate) fn try_read_span(
 }
 
 /// Drops the markers and the aborted batches of one fetch, as a read_committed consumer does.
-pub(crate) fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>) -> Vec<ReadBatch> {
-    let mut ends = crate::engine::SortedMap::new();
+pub fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>) -> Vec<ReadBatch> {
+    let mut ends = oncelog_engine::SortedMap::new();
     let mut delivered = Vec::new();
     let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();
     for found in batches {
@@ -398,7 +392,7 @@ pub(crate) fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>)
     delivered
 }
 
-pub(crate) fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
+pub fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
     while let Some(header) = Header::read(bytes) {
         let (batch, rest) = bytes.split_at(header.size().expect("a whole batch"));
         let marker = marker::read(batch).and_then(|marker| marker.outcome);
@@ -409,7 +403,7 @@ pub(crate) fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
 
 impl Harness {
     /// Runs until a request has its reply.
-    pub(crate) fn run_until_reply(&mut self, to: ReplyTo) -> Result<(), Refusal> {
+    pub fn run_until_reply(&mut self, to: ReplyTo) -> Result<(), Refusal> {
         while !self.has_reply(to) {
             assert!(self.step_anything(), "{to:?} is never answered: {:#?}", self.trace);
         }
@@ -417,7 +411,7 @@ impl Harness {
     }
 
     /// Makes `member` the only member of a group, and returns its claim.
-    pub(crate) fn member(&mut self, of: &str, member: &str) -> MemberClaim {
+    pub fn member(&mut self, of: &str, member: &str) -> MemberClaim {
         let joined = self.send_join(of, member);
         self.run_for(10);
         let GroupReply::Joined(reply) = self.group_reply(joined) else { panic!("not joined") };
@@ -430,7 +424,7 @@ impl Harness {
         claim
     }
 
-    pub(crate) fn send_join(&mut self, of: &str, member: &str) -> ReplyTo {
+    pub fn send_join(&mut self, of: &str, member: &str) -> ReplyTo {
         let join = JoinRequest {
             member: MemberId::from(""),
             instance: None,
@@ -447,7 +441,7 @@ impl Harness {
     }
 
     /// Stores and flushes the rows that mark these partitions as transactional.
-    pub(crate) fn warm(&mut self, parts: &[PartitionId]) {
+    pub fn warm(&mut self, parts: &[PartitionId]) {
         let mut db = self.fake();
         let coordinator = &mut self.owner.as_mut().expect("an owner").state;
         for part in parts {
@@ -460,7 +454,7 @@ impl Harness {
     }
 
     /// Sets the retention and applies it, as a sweep would.
-    pub(crate) fn retain(&mut self, part: PartitionId, retention: Retention) {
+    pub fn retain(&mut self, part: PartitionId, retention: Retention) {
         self.deliver(Outgoing::Partition(
             part,
             PartitionMessage::Configure(log_config(&self.options, Some(retention))),
@@ -469,7 +463,7 @@ impl Harness {
     }
 
     /// Opens a partition that was not used since startup.
-    pub(crate) fn load(&mut self, part: PartitionId) {
+    pub fn load(&mut self, part: PartitionId) {
         self.deliver(Outgoing::Partition(part, PartitionMessage::Load));
         self.run_until_idle();
     }

@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::engine::SortedMap;
-use crate::engine::catalog::Topic;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
-use crate::engine::group::GroupRow;
-use crate::engine::group::consumer::MemberRow;
-use crate::engine::txn::end::PendingMarkers;
-use crate::engine::txn::{Ongoing, Txn, TxnState};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::journal::{JournaledRows, StoredJournal};
-use crate::store::meta::CoordinatorStore;
+use oncelog_engine::SortedMap;
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_engine::group::GroupRow;
+use oncelog_engine::group::consumer::MemberRow;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::txn::end::PendingMarkers;
+use oncelog_engine::txn::{Ongoing, Txn, TxnState};
+use oncelog_store::StoreError;
+use oncelog_store::journal::{JournaledRows, StoredJournal};
+use oncelog_store::meta::CoordinatorStore;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum DbMode {
+pub enum DbMode {
     #[default]
     Healthy,
     /// Every commit fails with a full disk.
@@ -31,7 +31,7 @@ pub(crate) enum DbMode {
 
 /// Clones share the same rows.
 #[derive(Clone, Default)]
-pub(crate) struct FakeDb(Arc<Mutex<Commits>>);
+pub struct FakeDb(Arc<Mutex<Commits>>);
 
 #[derive(Default)]
 struct Commits {
@@ -46,27 +46,27 @@ struct Commits {
 }
 
 impl FakeDb {
-    pub(crate) fn set(&self, mode: DbMode) {
+    pub fn set(&self, mode: DbMode) {
         self.0.lock().mode = mode;
     }
 
-    pub(crate) fn tried(&self) -> usize {
+    pub fn tried(&self) -> usize {
         self.0.lock().tried
     }
 
-    pub(crate) fn flush(&self) {
+    pub fn flush(&self) {
         let mut inner = self.0.lock();
         inner.flushed = inner.commits.len();
     }
 
     /// Returns the least and the most commits that can survive a power cut.
-    pub(crate) fn may_keep(&self) -> (usize, usize) {
+    pub fn may_keep(&self) -> (usize, usize) {
         let inner = self.0.lock();
         (inner.flushed, inner.commits.len())
     }
 
     /// Returns the store after a power cut that only the first `kept` commits survive.
-    pub(crate) fn after_cut(&self, kept: usize) -> Self {
+    pub fn after_cut(&self, kept: usize) -> Self {
         let inner = self.0.lock();
         assert!(kept >= inner.flushed, "a flushed commit cannot be lost");
         let base = rows_after(&inner, kept);
@@ -74,7 +74,7 @@ impl FakeDb {
     }
 
     /// Returns all rows as the next startup would load them.
-    pub(crate) fn load(&self) -> LoadedRows {
+    pub fn load(&self) -> LoadedRows {
         let inner = self.0.lock();
         let mut loaded = LoadedRows::default();
         for (key, value) in rows_after(&inner, inner.commits.len()) {
@@ -149,7 +149,7 @@ fn bare(txn: Txn) -> Txn {
 }
 
 /// A store with a bug in it.
-pub(crate) struct Buggy {
+pub struct Buggy {
     store: Box<dyn CoordinatorStore>,
     bug: Bug,
     late: Rows,
@@ -157,7 +157,7 @@ pub(crate) struct Buggy {
 
 impl Buggy {
     /// Wraps `store` if the enabled known bug is one of the store's.
-    pub(crate) fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
+    pub fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
         let bug = [Bug::OffsetsOutsideDecision, Bug::PendingMarkersKeptAfterStart, Bug::PendingMarkersRemovedEarly]
             .into_iter()
             .find(|bug| is_in(*bug));

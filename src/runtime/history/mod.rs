@@ -13,15 +13,16 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub use timeline::{InGroup, InPartition, TimedEnd, Timeline};
 
-use crate::clock::Clock;
-use crate::engine::batch::Header;
-use crate::engine::coordinator::clients::TxnClient;
-use crate::engine::txn::end::EndCause;
-use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{Offset, Outcome, PartitionId, Producer, TransactionalId};
-use crate::metrics::{FencingReason, PreviousClient};
-use crate::runtime::events::{Decision, Event};
-use crate::runtime::fencing::Fencing;
+use oncelog_clock::Clock;
+use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::txn::{Addition, Ongoing};
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, TransactionalId};
+use oncelog_metrics::{FencingReason, PreviousClient};
+
+use crate::events::{Decision, Event};
+use crate::fencing::Fencing;
 use timelines::{Report, Timelines};
 
 const MAX_TRANSACTIONS: usize = 10_000;

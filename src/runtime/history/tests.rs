@@ -1,5 +1,6 @@
+use oncelog_engine::Now;
+
 use super::*;
-use crate::engine::Now;
 
 fn begin(history: &History, number: u64, id: &str) {
     let producer = Producer { id: number.cast_signed(), epoch: 0 };

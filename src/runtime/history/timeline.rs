@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
-use crate::runtime::messages::MarkerStatus;
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
+
+use crate::messages::MarkerStatus;
 
 /// How many partitions, and how many offsets of a group, are recorded for one transaction.
 const MAX_PARTS: usize = 2_048;

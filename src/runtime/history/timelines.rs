@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
+
 use super::{MAX_TRANSACTIONS, TimedEnd, Timeline};
-use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
-use crate::runtime::messages::MarkerStatus;
+use crate::messages::MarkerStatus;
 
 /// The part of an event that the history needs, in a small owned form that can wait in the queue.
 pub(super) enum Report {

@@ -10,12 +10,13 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use oncelog_engine::{Offset, Refusal};
+use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+
 use super::{Portion, ReadRange, Reserved, portion};
-use crate::engine::{Offset, Refusal};
-use crate::runtime::broker::Broker;
-use crate::runtime::readable::Readable;
-use crate::store::damage_notes::ReadAt;
-use crate::store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+use crate::broker::Broker;
+use crate::readable::Readable;
 
 /// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
 const CHUNK_BYTES: usize = 128 << 10;
@@ -66,7 +67,7 @@ impl ReadAhead {
     /// Does nothing if all sending threads are busy.
     pub fn start(self) {
         let Some(Ok(permit)) = self.threads.map(Semaphore::try_acquire_owned) else { return };
-        drop(crate::runtime::futures::blocking(move || {
+        drop(crate::futures::blocking(move || {
             for error in self.reads.iter().filter_map(|(reader, read)| reader.verify_ahead(read).err()) {
                 tracing::debug!(%error, "records cannot be verified ahead; the Fetch that reaches them tries again");
             }
@@ -170,7 +171,7 @@ impl Transfer {
     ) -> io::Result<T> {
         let source = Arc::clone(self.source()?);
         let permit = Arc::clone(&source.threads).acquire_owned().await;
-        let done = crate::runtime::futures::blocking(move || {
+        let done = crate::futures::blocking(move || {
             let done = work(&source.extent);
             drop(permit);
             done

@@ -2,14 +2,15 @@
 
 use bytes::Bytes;
 
-use crate::engine::batch::check::TimestampType;
-use crate::engine::batch::{Header, marker};
-use crate::engine::log::{Retention, SegmentSettings};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::partition::{AdminMarker, Grant, MarkerRequest};
-use crate::engine::{Offset, ReplyTo, TransactionalId};
-use crate::runtime::compaction::CompactionRequest;
-use crate::store::log::RecoveryPoint;
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::log::{Retention, SegmentSettings};
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest};
+use oncelog_engine::{Offset, ReplyTo, TransactionalId};
+use oncelog_store::log::RecoveryPoint;
+
+use crate::compaction::CompactionRequest;
 
 #[derive(Debug)]
 pub enum PartitionMessage {

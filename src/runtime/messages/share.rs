@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::engine::coordinator::dead_letters::{LetterReport, Owed};
-use crate::engine::coordinator::offsets::OffsetKey;
-use crate::engine::coordinator::share_fetches::{Begun, SessionRequest};
-use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
-use crate::engine::group::GroupOverrides;
-use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
-use crate::engine::group::share::{
+use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
+use oncelog_engine::coordinator::offsets::OffsetKey;
+use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
+use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
+use oncelog_engine::group::GroupOverrides;
+use oncelog_engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use oncelog_engine::group::share::{
     Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket, WindowView,
 };
-use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 
 #[derive(Debug, Clone)]
 pub enum ShareCommand {

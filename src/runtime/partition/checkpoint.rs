@@ -9,11 +9,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use oncelog_engine::Offset;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::StoreError;
+
 use super::{CHECKPOINT_BYTES, PartitionOwner, PartitionTurn};
-use crate::engine::Offset;
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
-use crate::store::StoreError;
+use crate::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
 
 /// The limit for all partitions together, as a multiple of `checkpoint_bytes`. This comes to 1 GiB.
 const TOTAL_FACTOR: u64 = 16;

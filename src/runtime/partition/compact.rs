@@ -6,12 +6,13 @@
 
 use std::sync::mpsc::Sender;
 
+use oncelog_engine::{Now, Offset};
+use oncelog_store::StoreError;
+use oncelog_store::log::{Change, RecoveryPoint};
+
 use super::PartitionOwner;
 use super::turn::TurnBuffer;
-use crate::engine::{Now, Offset};
-use crate::runtime::compaction::{Answer, CompactionRequest, Prepared};
-use crate::store::StoreError;
-use crate::store::log::{Change, RecoveryPoint};
+use crate::compaction::{Answer, CompactionRequest, Prepared};
 
 /// A `Prepare` that waits for its recovery point. Dropping it tells the cleaner that there will be none.
 pub(super) struct Preparing {

@@ -4,22 +4,23 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::{MarkerRequest, PendingRetries};
+use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::error::is_failed_read;
+use oncelog_store::log::condemn_dir_of;
+use oncelog_store::log::repair::repair_advice;
+
 use super::load::{PartitionSource, read_again, salvage};
 use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
 use super::published::{Availability, Published, SharedPartition};
 use super::turn::Phase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::partition::{MarkerRequest, PendingRetries};
-use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::backup::{BackupFiles, FilesLookup};
-use crate::runtime::events::Event;
-use crate::runtime::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage};
-use crate::store::StoreError;
-use crate::store::error::is_failed_read;
-use crate::store::log::condemn_dir_of;
-use crate::store::log::repair::repair_advice;
+use crate::backup::{BackupFiles, FilesLookup};
+use crate::events::Event;
+use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage};
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
 pub struct Lifecycle {
@@ -249,7 +250,7 @@ impl Lifecycle {
     }
 
     /// Returns the partition's files for a backup. `found` is an earlier lookup, valid while it stays unopened.
-    pub(in crate::runtime) fn files(&self, found: Option<&FilesLookup>) -> FilesLookup {
+    pub fn files(&self, found: Option<&FilesLookup>) -> FilesLookup {
         match (&self.state, found) {
             (LifecycleState::Loaded(owner), _) => Ok(Some(BackupFiles::new(&owner.source, owner.log.span()))),
             (LifecycleState::Unloaded(_), Some(found)) => found.clone(),
@@ -260,7 +261,7 @@ impl Lifecycle {
         }
     }
 
-    pub(crate) fn owner(&self) -> Option<&PartitionOwner> {
+    pub fn owner(&self) -> Option<&PartitionOwner> {
         match &self.state {
             LifecycleState::Loaded(owner) => Some(owner),
             LifecycleState::Unloaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => None,
@@ -487,7 +488,7 @@ impl Lifecycle {
 
     /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that
     /// have a file open can finish.
-    pub(in crate::runtime) fn drop_files(&mut self) {
+    pub fn drop_files(&mut self) {
         self.reread = None;
         if let LifecycleState::Loaded(owner) = &mut self.state {
             self.unanswered = owner.take_postponed();
@@ -512,13 +513,13 @@ impl Lifecycle {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MarkerWrite {
+pub enum MarkerWrite {
     Written,
     DiskFull,
 }
 
 /// Reads from a turn's outgoing messages whether its markers were written.
-pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
+pub fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
     let failed = |outgoing: &Outgoing| {
         matches!(
             outgoing,

@@ -3,29 +3,30 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::epochs::{is_nearly, topic_id_text};
+use oncelog_engine::log::scan::{Tail, Verdict};
+use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
+use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::{Now, Offset, PartitionId, Producer, SortedSet};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::error::is_failed_read;
+use oncelog_store::journal::read_replayed_files;
+use oncelog_store::log::{
+    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, Scrub, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
+    end_of, span_of, write_topic_id,
+};
+
 use super::checkpoint::UnverifiedBytes;
 use super::published::{Availability, Published, SharedPartition};
 use super::traffic::TrafficCounter;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
-use crate::engine::batch::Header;
-use crate::engine::batch::check::TimestampType;
-use crate::engine::catalog::Topic;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::epochs::{is_nearly, topic_id_text};
-use crate::engine::log::scan::{Tail, Verdict};
-use crate::engine::log::{Incarnations, Retention, SegmentSettings};
-use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset, PartitionId, Producer, SortedSet};
-use crate::runtime::backup::{BackupFiles, FilesLookup, TailCut};
-use crate::runtime::messages::PartitionConfig;
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::error::is_failed_read;
-use crate::store::journal::read_replayed_files;
-use crate::store::log::{
-    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, Scrub, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
-    end_of, span_of, write_topic_id,
-};
+use crate::backup::{BackupFiles, FilesLookup, TailCut};
+use crate::messages::PartitionConfig;
 
 /// Everything that is needed to open a partition.
 #[derive(Clone)]
@@ -47,8 +48,8 @@ pub struct PartitionSource {
 }
 
 /// Rebuilds a partition's state from its log.
-pub(in crate::runtime) struct Rebuild {
-    pub(in crate::runtime) engine: Partition,
+pub struct Rebuild {
+    pub engine: Partition,
     fresh: Partition,
     now: Now,
 }
@@ -196,7 +197,7 @@ pub(super) fn salvage(
 }
 
 impl Rebuild {
-    pub(in crate::runtime) fn of(log_start: Offset, now: Now) -> Self {
+    pub fn of(log_start: Offset, now: Now) -> Self {
         let fresh = Partition::new(log_start, log_start);
         Self { engine: fresh.clone(), fresh, now }
     }
@@ -220,7 +221,7 @@ impl PartitionSource {
     }
 
     /// Finds the files of an unopened partition. Returns `None` if they are missing or belong to another topic.
-    pub(in crate::runtime) fn locate(&self, starts: &Incarnations) -> FilesLookup {
+    pub fn locate(&self, starts: &Incarnations) -> FilesLookup {
         let starts = &self.epochs(starts);
         let found = || match dir_owner(&*self.disk, &self.dir)? {
             DirOwner::Topic(topic) if topic == self.topic.id => {
@@ -239,7 +240,7 @@ impl PartitionSource {
 
     /// Prepares the scrub of an unopened partition. Returns `None` if it has no records, and fails if only opening it can
     /// show where it ends.
-    pub(in crate::runtime) fn scrub(&self, starts: &Incarnations, from: Offset) -> Result<Option<Scrub>, StoreError> {
+    pub fn scrub(&self, starts: &Incarnations, from: Offset) -> Result<Option<Scrub>, StoreError> {
         match end_of(&*self.disk, &self.dir, self.row.point)?.filter(|end| *end >= self.durable_end) {
             Some(0) => Ok(None),
             Some(_) => {

@@ -17,20 +17,21 @@ pub mod turn;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use crate::config::{Config, Durability};
-use crate::engine::batch::{AssignedBatch, Header};
-use crate::engine::log::Incarnations;
-use crate::engine::partition::Partition;
-use crate::engine::{Now, Offset, PartitionId};
-use crate::engine::{SortedSet, TransactionalId};
-use crate::runtime::backup::Backups;
-use crate::runtime::events::Events;
-use crate::runtime::group_commit::GroupCommit;
-use crate::runtime::messages::{Outgoing, PartitionConfig};
-use crate::store::StoreError;
-use crate::store::log::{Log, SyncJob};
-use crate::store::space::Space;
-use crate::store::this_boot::ThisBoot;
+use oncelog_config::{Config, Durability};
+use oncelog_engine::batch::{AssignedBatch, Header};
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::partition::Partition;
+use oncelog_engine::{Now, Offset, PartitionId};
+use oncelog_engine::{SortedSet, TransactionalId};
+use oncelog_store::StoreError;
+use oncelog_store::log::{Log, SyncJob};
+use oncelog_store::space::Space;
+use oncelog_store::this_boot::ThisBoot;
+
+use crate::backup::Backups;
+use crate::events::Events;
+use crate::group_commit::GroupCommit;
+use crate::messages::{Outgoing, PartitionConfig};
 use checkpoint::UnverifiedBytes;
 pub use checkpoint::{UnverifiedTotal, checkpoint_bytes_within};
 use published::{Published, SharedPartition};
@@ -60,7 +61,7 @@ pub struct PartitionSettings {
 }
 
 /// A turn is light, and may run in a round, if it appends no more than this.
-pub(crate) const LIGHT_BYTES: usize = 64 << 10;
+pub const LIGHT_BYTES: usize = 64 << 10;
 
 /// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:
 ///
@@ -188,13 +189,13 @@ impl PartitionOwner {
         self.engine.has_open_grant(header, txn)
     }
 
-    pub fn knows_only_others(&self, producer: crate::engine::Producer) -> bool {
+    pub fn knows_only_others(&self, producer: oncelog_engine::Producer) -> bool {
         self.engine.knows_only_others(producer)
     }
 
     /// Whether all records of the producer's open transaction are on disk.
-    #[cfg(any(test, simulator))]
-    pub(crate) fn has_flushed(&self, producer: crate::engine::Producer) -> bool {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn has_flushed(&self, producer: oncelog_engine::Producer) -> bool {
         self.engine.is_transaction_below(producer.id, self.shared.synced_end())
     }
 

@@ -1,13 +1,12 @@
 //! The replies of a partition that has no owner, because it is deleted, damaged or cannot be opened yet.
 
+use oncelog_engine::{PartitionId, Refusal};
+
 use super::turn::{SEALED_DAMAGED, seal_report};
-use crate::engine::{PartitionId, Refusal};
-use crate::runtime::messages::{
-    CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
-};
+use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
 
 /// Replies for a deleted partition. It counts as sealed and needs no marker.
-pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
+pub fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     reply_without_owner(part, message, Refusal::UnknownTopicOrPartition, SealState::Gone, MarkerStatus::Gone)
 }
 

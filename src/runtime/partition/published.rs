@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::engine::{Offset, Producer};
-use crate::runtime::flush_queue::FlushQueue;
-use crate::runtime::group_commit::Flushes;
-use crate::runtime::messages::Outgoing;
-use crate::store::log::LogReader;
+use oncelog_engine::{Offset, Producer};
+use oncelog_store::log::LogReader;
+
+use crate::flush_queue::FlushQueue;
+use crate::group_commit::Flushes;
+use crate::messages::Outgoing;
 
 /// Whether a partition can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +77,7 @@ pub struct SharedPartition {
     pub flush_queue: FlushQueue<Outgoing>,
     published: watch::Sender<Published>,
     reader: Mutex<Option<LogReader>>,
-    pub(in crate::runtime) flushes: Mutex<Flushes>,
+    pub(crate) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
     is_retired: AtomicBool,
@@ -132,7 +133,7 @@ impl SharedPartition {
     }
 
     /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.
-    pub(in crate::runtime) fn retire(&self) {
+    pub fn retire(&self) {
         self.published.send_modify(|_| self.is_retired.store(true, Ordering::Release));
     }
 
@@ -140,7 +141,7 @@ impl SharedPartition {
         self.is_retired.load(Ordering::Acquire)
     }
 
-    pub(in crate::runtime) fn set_reader(&self, reader: LogReader) {
+    pub fn set_reader(&self, reader: LogReader) {
         *self.reader.lock() = Some(reader);
     }
 

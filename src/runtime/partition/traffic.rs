@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::engine::batch::Header;
-use crate::engine::{Outcome, Producer, SortedMap, TopicName};
-use crate::metrics::{Metrics, TopicTraffic};
+use oncelog_engine::batch::Header;
+use oncelog_engine::{Outcome, Producer, SortedMap, TopicName};
+use oncelog_metrics::{Metrics, TopicTraffic};
 
 /// One appended batch.
 #[derive(Debug, Clone, Copy)]

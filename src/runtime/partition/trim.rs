@@ -9,13 +9,14 @@
 //!
 //! Messages connect the steps, so appends do not wait for the whole sequence.
 
+use oncelog_engine::log::Retention;
+use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
+use oncelog_store::StoreError;
+use oncelog_store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
+
 use super::turn::{DeferredSend, TurnBuffer};
 use super::{PartitionOwner, PartitionTurn};
-use crate::engine::log::Retention;
-use crate::engine::{Now, Offset, Refusal, ReplyTo};
-use crate::runtime::messages::{CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, Trim};
-use crate::store::StoreError;
-use crate::store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
+use crate::messages::{CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, Trim};
 
 /// The number of segments unlinked in one turn. Removing a large file is slow and delays the mailbox.
 const UNLINKED_AT_ONCE: usize = 4;

@@ -13,26 +13,27 @@ mod failed_write;
 
 use smallvec::SmallVec;
 
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::{AssignedBatch, Header, marker};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::{
+    Aborted, AdminMarker, Admission, AppendedMarker, Grant, MarkerRequest, MarkerStep, NotAdmitted,
+};
+use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
+use oncelog_store::StoreError;
+use oncelog_store::log::Appended;
+
 use super::producer_count::expiry_interval_ms;
 use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
-use crate::engine::batch::check::TimestampType;
-use crate::engine::batch::{AssignedBatch, Header, marker};
-use crate::engine::partition::{
-    Aborted, AdminMarker, Admission, AppendedMarker, Grant, MarkerRequest, MarkerStep, NotAdmitted,
-};
-use crate::engine::{Now, Offset, Refusal, ReplyTo};
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::events::Event;
-use crate::runtime::group_commit::publish_flushed;
-use crate::runtime::messages::{
+use crate::events::Event;
+use crate::group_commit::publish_flushed;
+use crate::messages::{
     Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState,
     Sealed,
 };
-use crate::runtime::partition::LIGHT_BYTES;
-use crate::store::StoreError;
-use crate::store::log::Appended;
+use crate::partition::LIGHT_BYTES;
 use failed_write::CaughtUp;
 
 /// The seal that a damaged partition reports. Its log end is unknown, so the seal covers every offset.

@@ -29,9 +29,10 @@ use std::task::{Poll, Waker};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::{Handle, Runtime};
 
-use crate::clock::Clock;
-use crate::runtime::partitions::Slot;
-use crate::runtime::router::Router;
+use oncelog_clock::Clock;
+
+use crate::partitions::Slot;
+use crate::router::Router;
 use member::Member;
 pub use member::Seat;
 

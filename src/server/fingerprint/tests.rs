@@ -1,7 +1,8 @@
 use std::io::IoSlice;
 
+use oncelog_store::os_disk::OsDisk;
+
 use super::*;
-use crate::store::os_disk::OsDisk;
 
 fn write(disk: &dyn Disk, path: &str, content: &[u8]) {
     disk.create(Path::new(path)).unwrap().write_at(&[IoSlice::new(content)], 0).unwrap();

@@ -1,8 +1,8 @@
 use std::path::Path;
 
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::os_disk::OsDisk;
+use crate::disk::Disk;
+use crate::os_disk::OsDisk;
 
 /// A file whose cache cannot be evicted and may differ from the device.
 struct Stubborn {

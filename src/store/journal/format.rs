@@ -2,10 +2,11 @@
 
 use bytes::{Buf, BufMut};
 
-use crate::engine::PartitionId;
-use crate::engine::batch::{AssignedBatch, Pieces};
-use crate::engine::fields::Reader;
-use crate::store::log::LogPosition;
+use oncelog_engine::PartitionId;
+use oncelog_engine::batch::{AssignedBatch, Pieces};
+use oncelog_engine::fields::Reader;
+
+use crate::log::LogPosition;
 
 /// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
 pub const BLOCK_BYTES: usize = 4096;

@@ -26,12 +26,13 @@ pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};
 pub use stored::StoredJournal;
 
-use crate::engine::batch::AssignedBatch;
-use crate::engine::{PartitionId, SortedMap};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::disk::{Disk, File};
-use crate::store::log::{LogPosition, SyncJob};
-use crate::store::{Sizes, StoreError};
+use oncelog_engine::batch::AssignedBatch;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{PartitionId, SortedMap};
+
+use crate::disk::{Disk, File};
+use crate::log::{LogPosition, SyncJob};
+use crate::{Sizes, StoreError};
 use format::{END_BYTES, GroupHeader, HEADER_BYTES, Held};
 
 /// The names of the journal's files in the data directory.

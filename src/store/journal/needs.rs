@@ -1,12 +1,13 @@
 //! Tells `oncelog repair` what replay expects to find in the logs.
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+
 use super::format::Entry;
 use super::replay::{names, parse_kept_name};
 use super::stored::StoredJournal;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::StoreError;
+use crate::disk::Disk;
 
 /// Returns the logs that have entries in the journal or in a kept file. For each segment that replay writes to, it has
 /// the length that the file needs beforehand.

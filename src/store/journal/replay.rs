@@ -7,14 +7,15 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::sorted::Entry::{Occupied, Vacant};
+use oncelog_engine::{Offset, PartitionId, SortedMap};
+
 use super::format::{self, Entry, GroupHeader};
 use super::stored::StoredJournal;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::sorted::Entry::{Occupied, Vacant};
-use crate::engine::{Offset, PartitionId, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, Flush, TEMPORARY_SUFFIX};
-use crate::store::log::{Redo, displaced, stored_dir};
+use crate::StoreError;
+use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX};
+use crate::log::{Redo, displaced, stored_dir};
 
 /// The result of replay for one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -138,7 +139,7 @@ fn finish(
         }
         Ok((part, replayed))
     };
-    crate::store::parallel::map(disk.sizes().threads, logs.into_iter().collect(), finish).into_iter().collect()
+    crate::parallel::map(disk.sizes().threads, logs.into_iter().collect(), finish).into_iter().collect()
 }
 
 impl ReplayedLog {

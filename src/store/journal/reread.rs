@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+
 use super::is_kept_file;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::store::StoreError;
-use crate::store::cache::fill_cache;
-use crate::store::disk::Disk;
-use crate::store::log::{METADATA_FILE, RecoveryPoint};
+use crate::StoreError;
+use crate::cache::fill_cache;
+use crate::disk::Disk;
+use crate::log::{METADATA_FILE, RecoveryPoint};
 
 /// Reads every file that replay may read for the log in `dir`, and changes nothing.
 pub fn read_replayed_files(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Result<(), StoreError> {

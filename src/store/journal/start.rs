@@ -4,15 +4,16 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::{PartitionId, SortedMap};
+
 use super::replay::{ReplayedLog, replay};
 use super::{FILES, Halves, Journal, StoredJournal};
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::{PartitionId, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
-use crate::store::space::Space;
-use crate::store::this_boot::ThisBoot;
+use crate::StoreError;
+use crate::disk::Disk;
+use crate::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
+use crate::space::Space;
+use crate::this_boot::ThisBoot;
 
 /// The journal uses at most the disk's size divided by this.
 const DISK_DIVISOR: u64 = 50;

@@ -4,15 +4,16 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{SortedMap, sort_by_key};
+
 use super::FILES;
 use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
-use crate::engine::{SortedMap, sort_by_key};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::{Disk, File, size_if_there};
-use crate::store::log::Tail;
-use crate::store::this_boot::BootNotes;
+use crate::StoreError;
+use crate::cache::{Eviction, drop_cache};
+use crate::disk::{Disk, File, size_if_there};
+use crate::log::Tail;
+use crate::this_boot::BootNotes;
 
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 

@@ -1,7 +1,7 @@
 //! The journal's files and queue on the simulated disk.
 
 use super::*;
-use crate::store::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
+use crate::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
 
 const FIRST_BYTES: usize = Sizes::REAL.new_half_bytes;
 const SMALL_BYTES: usize = Sizes::REAL.entry_bytes;

@@ -8,17 +8,18 @@ use std::sync::atomic::Ordering;
 
 use smallvec::SmallVec;
 
-use crate::engine::batch::{Header, Pieces};
-use crate::engine::log::scan::{Expected, check_header};
-use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, batch};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::disk::FlushRoute;
-use crate::store::log::segment::{Handle, LogDir, Segment, path_text};
-use crate::store::log::window::as_u64;
-use crate::store::log::{FileState, Log, LogPosition, ReadMode};
+use oncelog_engine::batch::{Header, Pieces};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::scan::{Expected, check_header};
+use oncelog_engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, batch};
+
+use crate::StoreError;
+use crate::disk::FlushRoute;
+use crate::log::segment::{Handle, LogDir, Segment, path_text};
+use crate::log::window::as_u64;
+use crate::log::{FileState, Log, LogPosition, ReadMode};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {

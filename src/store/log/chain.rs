@@ -6,17 +6,18 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::scan::{Flaw, check_shape, check_sum};
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::gaps::Gaps;
-use crate::store::log::index_file::Lookup;
-use crate::store::log::open::EPOCHS_FILE;
-use crate::store::log::segment::Segment;
-use crate::store::log::window::{Walked, Window, as_u64};
-use crate::store::log::{ReadMode, SharedLog};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::scan::{Flaw, check_shape, check_sum};
+
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::gaps::Gaps;
+use crate::log::index_file::Lookup;
+use crate::log::open::EPOCHS_FILE;
+use crate::log::segment::Segment;
+use crate::log::window::{Walked, Window, as_u64};
+use crate::log::{ReadMode, SharedLog};
 
 /// A position in a segment, and what the batch there must look like.
 pub(super) struct Chain {

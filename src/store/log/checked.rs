@@ -9,9 +9,10 @@ use std::ops::Range;
 
 use parking_lot::Mutex;
 
-use crate::engine::sort_by_key;
-use crate::store::disk::File;
-use crate::store::log::ReadMode;
+use oncelog_engine::sort_by_key;
+
+use crate::disk::File;
+use crate::log::ReadMode;
 
 /// Each sequential consumer needs one range. The shortest is forgotten when there are more.
 const MAX_RANGES: usize = 16;

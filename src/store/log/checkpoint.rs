@@ -1,14 +1,15 @@
 //! A checkpoint stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
 
-use crate::engine::log::OffsetEntry;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::{Offset, sort_by};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::disk::{ReplaceError, replace_file};
-use crate::store::log::open::EPOCHS_FILE;
-use crate::store::log::segment::{LogDir, Segment, path_text, remove_if_there};
-use crate::store::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::OffsetEntry;
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_engine::{Offset, sort_by};
+
+use crate::StoreError;
+use crate::disk::{ReplaceError, replace_file};
+use crate::log::open::EPOCHS_FILE;
+use crate::log::segment::{LogDir, Segment, path_text, remove_if_there};
+use crate::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
 
 /// The second snapshot is a fallback in case the newest is unreadable.
 const KEPT_SNAPSHOTS: usize = 2;
@@ -31,7 +32,7 @@ impl Log {
             self.epochs_file = FileState::Durable;
         }
         let location = &self.shared.location;
-        replace(location, &crate::engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
+        replace(location, &oncelog_engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
         if self.snapshots == KeepSnapshots::Newest {
             remove_old_snapshots(location)?;
         }

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::log::segments::FileKind;
-use crate::store::StoreError;
-use crate::store::log::open::LogFacts;
-use crate::store::log::recover::{ends_at, starting_point};
-use crate::store::log::segment::Segment;
-use crate::store::log::window::{Walked, Window, as_u64};
+use oncelog_engine::Offset;
+use oncelog_engine::log::segments::FileKind;
+
+use crate::StoreError;
+use crate::log::open::LogFacts;
+use crate::log::recover::{ends_at, starting_point};
+use crate::log::segment::Segment;
+use crate::log::window::{Walked, Window, as_u64};
 
 const WALK_BYTES: usize = 16 * 1024;
 
@@ -101,7 +102,7 @@ fn last_indexed_position(segment: &Segment, window: &mut Window) -> Result<Optio
     };
     if let Some(entry) = latest {
         let holder = segment.batch_with(at(entry.relative_offset), segment.bytes())?;
-        let fits = |holder: &crate::engine::batch::Header| {
+        let fits = |holder: &oncelog_engine::batch::Header| {
             holder.last_offset() == at(entry.relative_offset) && holder.max_timestamp == entry.timestamp
         };
         if !holder.as_ref().is_some_and(fits) {

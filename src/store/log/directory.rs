@@ -8,15 +8,16 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use crate::engine::log::epochs::{partition_metadata, read_partition_metadata};
-use crate::engine::log::segments::{FileKind, deleted_dir, is_deleted_dir, parse_file_name};
-use crate::engine::log::{Incarnations, LeaderEpochs};
-use crate::engine::{SortedMap, SortedSet, TopicId};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, read_file};
-use crate::store::log::checkpoint::replace;
-use crate::store::log::open::{EPOCHS_FILE, METADATA_FILE, sync_parent};
-use crate::store::log::segment::{LogDir, path_text, remove_if_there};
+use oncelog_engine::log::epochs::{partition_metadata, read_partition_metadata};
+use oncelog_engine::log::segments::{FileKind, deleted_dir, is_deleted_dir, parse_file_name};
+use oncelog_engine::log::{Incarnations, LeaderEpochs};
+use oncelog_engine::{SortedMap, SortedSet, TopicId};
+
+use crate::StoreError;
+use crate::disk::{Disk, read_file};
+use crate::log::checkpoint::replace;
+use crate::log::open::{EPOCHS_FILE, METADATA_FILE, sync_parent};
+use crate::log::segment::{LogDir, path_text, remove_if_there};
 
 /// Keeps a directory from being deleted and created again between the check of its owner and its rename.
 static DELETING: Mutex<()> = Mutex::new(());

@@ -7,16 +7,17 @@ use std::io;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::chain::{Chain, Next};
-use crate::store::log::checked::Generation;
-use crate::store::log::index_file::Lookup;
-use crate::store::log::segment::{Segment, path_text};
-use crate::store::log::window::{View, Walked, Window, as_u64};
-use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::chain::{Chain, Next};
+use crate::log::checked::Generation;
+use crate::log::index_file::Lookup;
+use crate::log::segment::{Segment, path_text};
+use crate::log::window::{View, Walked, Window, as_u64};
+use crate::log::{LogRead, LogReader, ReadMode, ReadOutcome};
 
 /// Fewer bytes than this are copied, which is cheaper than handing them to another thread.
 const MIN_EXTENT_BYTES: usize = 256 << 10;

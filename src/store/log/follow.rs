@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::engine::log::scan::{Expected, Flaw};
-use crate::store::StoreError;
-use crate::store::log::Log;
-use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
-use crate::store::log::replay::{Replay, replay_batch};
-use crate::store::log::segment::{WALK_BYTES, path_text};
-use crate::store::log::window::{Window, as_u64};
+use oncelog_engine::log::scan::{Expected, Flaw};
+
+use crate::StoreError;
+use crate::log::Log;
+use crate::log::recover::{ScanCursor, index_batch, verify_batch};
+use crate::log::replay::{Replay, replay_batch};
+use crate::log::segment::{WALK_BYTES, path_text};
+use crate::log::window::{Window, as_u64};
 
 impl Log {
     /// Verifies and indexes the whole batches that the file has beyond the log's end, and passes them to `visitor`. The log

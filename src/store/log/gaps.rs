@@ -6,14 +6,15 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::GapEntry;
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::ReadMode;
-use crate::store::log::segment::Segment;
-use crate::store::log::window::{Walked, Window, as_u64};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::GapEntry;
+
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::ReadMode;
+use crate::log::segment::Segment;
+use crate::log::window::{Walked, Window, as_u64};
 
 /// This many entries are in memory at a time.
 const LOADED_ENTRIES: usize = 2048;

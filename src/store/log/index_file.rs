@@ -12,12 +12,13 @@ use std::path::PathBuf;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::engine::log::Entry;
-use crate::engine::log::index::partition_point;
-use crate::store::StoreError;
-use crate::store::disk::{Disk, File, ReplaceError, replace_file};
-use crate::store::log::ReadMode;
-use crate::store::log::window::as_u64;
+use oncelog_engine::log::Entry;
+use oncelog_engine::log::index::partition_point;
+
+use crate::StoreError;
+use crate::disk::{Disk, File, ReplaceError, replace_file};
+use crate::log::ReadMode;
+use crate::log::window::as_u64;
 
 const CHUNK_ENTRIES: u64 = 256;
 

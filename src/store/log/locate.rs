@@ -5,15 +5,16 @@
 
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::OffsetEntry;
-use crate::store::StoreError;
-use crate::store::log::chain::{Chain, Next};
-use crate::store::log::index_file::Lookup;
-use crate::store::log::segment::{Handle, Segment};
-use crate::store::log::window::{Walked, Window};
-use crate::store::log::{LogReader, ReadMode};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::OffsetEntry;
+
+use crate::StoreError;
+use crate::log::chain::{Chain, Next};
+use crate::log::index_file::Lookup;
+use crate::log::segment::{Handle, Segment};
+use crate::log::window::{Walked, Window};
+use crate::log::{LogReader, ReadMode};
 
 const LOCATE_BYTES: usize = 8 * 1024;
 

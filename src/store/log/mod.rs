@@ -42,12 +42,10 @@ use std::sync::atomic::AtomicI64;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::engine::Offset;
-use crate::engine::compaction::Progress;
-use crate::engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
+use oncelog_engine::Offset;
+use oncelog_engine::compaction::Progress;
+use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
-pub use crate::engine::coordinator::rows::RecoveryPoint;
-pub use crate::engine::log::scan::Tail;
 pub use append::{Appended, SyncJob};
 pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, estimate_need, is_swap_file};
 pub use directory::{
@@ -55,6 +53,8 @@ pub use directory::{
     is_from_unknown_start, is_partition, remove_condemned, remove_leftovers, write_topic_id,
 };
 pub use extent::{Extent, Selection};
+pub use oncelog_engine::coordinator::rows::RecoveryPoint;
+pub use oncelog_engine::log::scan::Tail;
 pub use open::{EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes};
 pub use placement::{case_of, displaced, free_journal_names, in_way_of_journal, is_dir, stored_dir};
 pub use reader::{LogRead, LogReader, ReadOutcome};

@@ -8,28 +8,29 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::engine::compaction::Progress;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::epochs::partition_metadata;
-use crate::engine::log::scan::{Tail, Verdict};
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
-use crate::engine::{Offset, SortedSet, TopicId};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
-use crate::store::log::checkpoint::{replace, write_epochs};
-use crate::store::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
-use crate::store::log::continuity::check_sealed;
-use crate::store::log::reached::store_reached;
-use crate::store::log::reader::Hints;
-use crate::store::log::recover::{ScanOutcome, recover};
-use crate::store::log::replay::{Replay, replay};
-use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::store::log::txn_indexes::{are_complete, rebuild};
-use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
-use crate::store::names::PROVEN_END_SUFFIX;
-pub use crate::store::names::{EPOCHS_FILE, METADATA_FILE};
+use oncelog_engine::compaction::Progress;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::log::epochs::partition_metadata;
+use oncelog_engine::log::scan::{Tail, Verdict};
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
+use oncelog_engine::{Offset, SortedSet, TopicId};
+
+use crate::StoreError;
+use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
+use crate::log::checkpoint::{replace, write_epochs};
+use crate::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
+use crate::log::continuity::check_sealed;
+use crate::log::reached::store_reached;
+use crate::log::reader::Hints;
+use crate::log::recover::{ScanOutcome, recover};
+use crate::log::replay::{Replay, replay};
+use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
+use crate::log::txn_indexes::{are_complete, rebuild};
+use crate::log::window::{Walked, as_u64};
+use crate::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
+use crate::names::PROVEN_END_SUFFIX;
+pub use crate::names::{EPOCHS_FILE, METADATA_FILE};
 
 /// What `meta.db` and the journal know about a log before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

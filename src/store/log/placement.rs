@@ -6,12 +6,13 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use oncelog_engine::catalog::{Case, Topic};
+use oncelog_engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
+use oncelog_engine::{PartitionId, SortedMap, sort_by_key};
+
 use super::directory::{DirOwner, dir_owner};
-use crate::engine::catalog::{Case, Topic};
-use crate::engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
-use crate::engine::{PartitionId, SortedMap, sort_by_key};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::StoreError;
+use crate::disk::Disk;
 
 /// `meta.db` in the other case.
 const PROBE: &str = "META.DB";

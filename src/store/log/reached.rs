@@ -3,13 +3,14 @@
 //! The journal proves a log's end for one startup only, and a scan for one run. Without this file, a later startup
 //! would mistake damage between the recovery point and that end for a torn tail, and truncate it.
 
-use crate::engine::Offset;
-use crate::store::StoreError;
-use crate::store::disk::Flush;
-use crate::store::log::open::{list, parse_proven_end};
-use crate::store::log::segment::{LogDir, path_text, remove_if_there};
-use crate::store::log::{Log, RecoveryPoint};
-use crate::store::names::PROVEN_END_SUFFIX;
+use oncelog_engine::Offset;
+
+use crate::StoreError;
+use crate::disk::Flush;
+use crate::log::open::{list, parse_proven_end};
+use crate::log::segment::{LogDir, path_text, remove_if_there};
+use crate::log::{Log, RecoveryPoint};
+use crate::names::PROVEN_END_SUFFIX;
 
 impl Log {
     /// Records the end of a log that was just opened for the first time in this run. `point` must be durable. After a

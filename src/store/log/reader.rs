@@ -5,18 +5,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::Offset;
-use crate::engine::batch::{HEADER_BYTES, Header, marker};
-use crate::engine::log::OffsetEntry;
-use crate::engine::log::outline::BatchHead;
-use crate::engine::partition::Aborted;
-use crate::store::StoreError;
-use crate::store::log::chain::{Chain, Next};
-use crate::store::log::index_file::Lookup;
-use crate::store::log::locate::Located;
-use crate::store::log::segment::{Segment, SegmentId, WALK_BYTES, path_text};
-use crate::store::log::window::{View, as_u64};
-use crate::store::log::{ReadMode, SharedLog};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::{HEADER_BYTES, Header, marker};
+use oncelog_engine::log::OffsetEntry;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::partition::Aborted;
+
+use crate::StoreError;
+use crate::log::chain::{Chain, Next};
+use crate::log::index_file::Lookup;
+use crate::log::locate::Located;
+use crate::log::segment::{Segment, SegmentId, WALK_BYTES, path_text};
+use crate::log::window::{View, as_u64};
+use crate::log::{ReadMode, SharedLog};
 
 /// The buffer size for collecting headers. It is small because most of a large batch is skipped.
 const HEADS_BYTES: usize = 2 * 1024;

@@ -4,20 +4,21 @@ use std::io::{self, IoSlice};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::{HEADER_BYTES, Header};
-use crate::engine::log::scan::{
+use oncelog_engine::Offset;
+use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::log::scan::{
     Expected, Flaw, MAX_CANDIDATES, Tail, Verdict, check_header, check_sum, find_candidate, verdict,
 };
-use crate::engine::log::segments::torn_name;
-use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
-use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::File;
-use crate::store::log::open::{LogFacts, TruncatedTail, store_proven_end};
-use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
-use crate::store::log::tail::is_unfinished;
-use crate::store::log::window::{View, Walked, Window, as_u64};
+use oncelog_engine::log::segments::torn_name;
+use oncelog_engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
+
+use crate::StoreError;
+use crate::cache::{Eviction, drop_cache};
+use crate::disk::File;
+use crate::log::open::{LogFacts, TruncatedTail, store_proven_end};
+use crate::log::segment::{Segment, WALK_BYTES, path_text};
+use crate::log::tail::is_unfinished;
+use crate::log::window::{View, Walked, Window, as_u64};
 
 /// At most this much of a torn tail is saved for inspection.
 const MAX_KEPT_BYTES: u64 = 16 * 1024 * 1024;

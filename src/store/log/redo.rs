@@ -9,19 +9,20 @@ use std::io::{self, IoSlice};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use oncelog_engine::Offset;
+use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+
 use super::open::{list, size_of_segment};
 use super::reached::store_reached;
 use super::recover::verify_batch;
 use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::{Walked, as_u64};
 use super::{DirOwner, LogPosition, Tail, dir_owner};
-use crate::engine::Offset;
-use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::{Disk, Flush};
+use crate::StoreError;
+use crate::cache::{Eviction, drop_cache};
+use crate::disk::{Disk, Flush};
 
 const WALK_BYTES: usize = 16 << 10;
 

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::LeaderEpochs;
-use crate::engine::log::scan::Flaw;
-use crate::engine::log::segments::FileKind;
-use crate::engine::partition::Aborted;
-use crate::store::StoreError;
-use crate::store::disk::read_file;
-use crate::store::log::checkpoint::snapshots;
-use crate::store::log::open::LogFiles;
-use crate::store::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::store::log::window::{View, Walked, Window, as_u64};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::LeaderEpochs;
+use oncelog_engine::log::scan::Flaw;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::partition::Aborted;
+
+use crate::StoreError;
+use crate::disk::read_file;
+use crate::log::checkpoint::snapshots;
+use crate::log::open::LogFiles;
+use crate::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
+use crate::log::window::{View, Walked, Window, as_u64};
 
 /// A visitor that rebuilds a partition's state from its log.
 pub trait Replay {

@@ -4,14 +4,15 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::log::segments::{FileKind, file_name, parse_file_name};
-use crate::engine::log::{Entry, Retention, SegmentSpan, SegmentStats, TimeEntry};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::log::segment::{Segment, path_text};
-use crate::store::log::window::as_u64;
-use crate::store::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint, SharedLog};
+use oncelog_engine::Offset;
+use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
+use oncelog_engine::log::{Entry, Retention, SegmentSpan, SegmentStats, TimeEntry};
+
+use crate::StoreError;
+use crate::disk::Disk;
+use crate::log::segment::{Segment, path_text};
+use crate::log::window::as_u64;
+use crate::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint, SharedLog};
 
 /// The number and total size of the segments that left the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -4,25 +4,26 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::log::scan::Expected;
-use crate::engine::log::segments::FileKind;
-use crate::engine::log::{SegmentSettings, SegmentStats};
-use crate::engine::partition::Aborted;
-use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::Disk;
-use crate::store::log::checkpoint::snapshots;
-use crate::store::log::continuity::check_end;
-use crate::store::log::gaps::{Gaps, listed_end};
-use crate::store::log::index_file::IndexFile;
-use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
-use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
-use crate::store::log::replay::{Replay, read_snapshot, visit};
-use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
-use crate::store::log::txn_indexes::are_complete;
-use crate::store::log::window::{Walked, Window};
-use crate::store::log::{Log, LogReader, ReadMode, SharedLog};
+use oncelog_engine::Offset;
+use oncelog_engine::log::scan::Expected;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::log::{SegmentSettings, SegmentStats};
+use oncelog_engine::partition::Aborted;
+
+use crate::StoreError;
+use crate::cache::{Eviction, drop_cache};
+use crate::disk::Disk;
+use crate::log::checkpoint::snapshots;
+use crate::log::continuity::check_end;
+use crate::log::gaps::{Gaps, listed_end};
+use crate::log::index_file::IndexFile;
+use crate::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
+use crate::log::recover::{ScanCursor, index_batch, verify_batch};
+use crate::log::replay::{Replay, read_snapshot, visit};
+use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
+use crate::log::txn_indexes::are_complete;
+use crate::log::window::{Walked, Window};
+use crate::log::{Log, LogReader, ReadMode, SharedLog};
 
 /// The part of a log before the damage.
 pub struct Salvaged {

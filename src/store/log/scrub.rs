@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::store::StoreError;
-use crate::store::cache::bypass_cache;
-use crate::store::disk::Disk;
-use crate::store::log::chain::Chain;
-use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
-use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text};
-use crate::store::log::window::{Window, as_u64};
-use crate::store::log::{LogReader, ReadMode, SharedLog};
+use oncelog_engine::Offset;
+
+use crate::StoreError;
+use crate::cache::bypass_cache;
+use crate::disk::Disk;
+use crate::log::chain::Chain;
+use crate::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
+use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text};
+use crate::log::window::{Window, as_u64};
+use crate::log::{LogReader, ReadMode, SharedLog};
 
 /// Verifies the segments that overlap some offsets, in short steps. It changes nothing, and leaves the page cache alone.
 pub struct Scrub {

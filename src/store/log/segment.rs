@@ -7,18 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::Offset;
-use crate::engine::batch::{HEADER_BYTES, Header};
-use crate::engine::log::segments::{FileKind, file_name};
-use crate::engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
-use crate::engine::partition::Aborted;
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, File};
-use crate::store::log::ReadMode;
-use crate::store::log::checked::Checked;
-use crate::store::log::index_file::{IndexFile, Lookup};
-use crate::store::log::window::{Walked, Window, as_u64};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::segments::{FileKind, file_name};
+use oncelog_engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
+use oncelog_engine::partition::Aborted;
+
+use crate::StoreError;
+use crate::disk::{Disk, File};
+use crate::log::ReadMode;
+use crate::log::checked::Checked;
+use crate::log::index_file::{IndexFile, Lookup};
+use crate::log::window::{Walked, Window, as_u64};
 
 /// The buffer size for scans of whole files.
 pub(super) const WALK_BYTES: usize = 256 * 1024;

@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::log::Entry;
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, SortedMap};
+
 use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
 use super::txn_indexes::{Counted, counts_text, read_counts};
 use super::{KeepSnapshots, Log};
-use crate::engine::log::Entry;
-use crate::engine::partition::Aborted;
-use crate::engine::{Offset, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::StoreError;
+use crate::disk::Disk;
 
 /// The segments of a log at one point in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,11 @@
 //! Tells a write that a kill interrupted from a damaged batch.
 
-use crate::engine::batch::{HEADER_BYTES, Header};
-use crate::engine::log::scan::{Expected, check_header};
-use crate::store::StoreError;
-use crate::store::log::segment::WALK_BYTES;
-use crate::store::log::window::{View, Window, as_u64};
+use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::log::scan::{Expected, check_header};
+
+use crate::StoreError;
+use crate::log::segment::WALK_BYTES;
+use crate::log::window::{View, Window, as_u64};
 
 /// The position in a batch from which its checksum covers it.
 const SUMMED_FROM: u64 = 21;

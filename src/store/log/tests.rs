@@ -18,15 +18,16 @@ mod retain;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
+use oncelog_engine::batch::CodecBudget;
+use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::{Now, Outcome, Producer, SortedMap, TopicId};
+
 use super::*;
-use crate::engine::batch::CodecBudget;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::batch::{Header, marker};
-use crate::engine::log::Incarnations;
-use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Outcome, Producer, SortedMap, TopicId};
-use crate::store::StoreError;
-use crate::store::mem_disk::MemDisk;
+use crate::StoreError;
+use crate::mem_disk::MemDisk;
 
 /// Accepts every leader epoch.
 static ANY: LazyLock<Incarnations> = LazyLock::new(|| Incarnations::up_to(i32::MAX));

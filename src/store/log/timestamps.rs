@@ -3,18 +3,19 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::{CodecBudget, Header, RecordsError};
-use crate::engine::log::TimeEntry;
-use crate::engine::log::timestamps::first_at_or_after;
-use crate::store::StoreError;
-use crate::store::log::LogReader;
-use crate::store::log::index_file::Lookup;
-use crate::store::log::locate::Located;
-use crate::store::log::reader::LogRead;
-use crate::store::log::segment::Segment;
-use crate::store::log::window::{View, Walked, as_u64};
-use crate::store::log::{ReadMode, ReadOutcome};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::{CodecBudget, Header, RecordsError};
+use oncelog_engine::log::TimeEntry;
+use oncelog_engine::log::timestamps::first_at_or_after;
+
+use crate::StoreError;
+use crate::log::LogReader;
+use crate::log::index_file::Lookup;
+use crate::log::locate::Located;
+use crate::log::reader::LogRead;
+use crate::log::segment::Segment;
+use crate::log::window::{View, Walked, as_u64};
+use crate::log::{ReadMode, ReadOutcome};
 
 const WALK_BYTES: usize = 32 * 1024;
 

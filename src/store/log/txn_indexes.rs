@@ -7,20 +7,21 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::engine::log::Entry;
-use crate::engine::log::segments::FileKind;
-use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::read_file;
-use crate::store::log::checkpoint::replace;
-use crate::store::log::index_file::{IndexFile, Summed};
-use crate::store::log::open::LogFiles;
-use crate::store::log::replay::{Replay, visit};
-use crate::store::log::segment::{LogDir, Segment, path_text};
-use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{FileState, Log, ReadMode};
-pub use crate::store::names::COUNTS_FILE;
+use oncelog_engine::log::Entry;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::{Now, Offset, SortedMap};
+
+use crate::StoreError;
+use crate::disk::read_file;
+use crate::log::checkpoint::replace;
+use crate::log::index_file::{IndexFile, Summed};
+use crate::log::open::LogFiles;
+use crate::log::replay::{Replay, visit};
+use crate::log::segment::{LogDir, Segment, path_text};
+use crate::log::window::{Walked, as_u64};
+use crate::log::{FileState, Log, ReadMode};
+pub use crate::names::COUNTS_FILE;
 
 /// Begins the lines with checksums. They follow the counts, and releases without checksums skip them.
 const CHECKSUM_PREFIX: &str = "crc32c ";
@@ -177,7 +178,7 @@ pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     let mut collect = AbortCollector { engine: Partition::new(first, first), aborted: Vec::new() };
     for segment in &found.segments {
         let was_open = segment.is_open();
-        visit(segment, first, &mut crate::engine::log::LeaderEpochs::default(), &mut collect)?;
+        visit(segment, first, &mut oncelog_engine::log::LeaderEpochs::default(), &mut collect)?;
         close_again(segment, was_open, &found.segments);
         segment.aborted.adopt(&Summed::new());
         segment.aborted.replace(segment.disk(), std::mem::take(&mut collect.aborted))?;
@@ -196,7 +197,7 @@ impl Replay for AbortCollector {
         false
     }
 
-    fn batch(&mut self, header: &crate::engine::batch::Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &oncelog_engine::batch::Header, control: Option<&[u8]>) -> Option<Aborted> {
         let aborted = self.engine.replay(header, control, Now::default());
         self.aborted.extend(aborted);
         None

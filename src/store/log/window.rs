@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::{CHECKSUMMED_FROM, HEADER_BYTES, Header};
-use crate::engine::log::scan::{Flaw, check_shape};
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::ReadMode;
-use crate::store::log::checked::Checked;
-use crate::store::log::index_file::Lookup;
+use oncelog_engine::Offset;
+use oncelog_engine::batch::{CHECKSUMMED_FROM, HEADER_BYTES, Header};
+use oncelog_engine::log::scan::{Flaw, check_shape};
+
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::ReadMode;
+use crate::log::checked::Checked;
+use crate::log::index_file::Lookup;
 
 /// A checksum is verified in pieces of at least this size.
 const MIN_PIECE_BYTES: usize = 64 * 1024;

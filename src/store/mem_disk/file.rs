@@ -1,9 +1,10 @@
 //! What a flush, a failed flush and a power cut do to the bytes of one file.
 
+use oncelog_engine::SortedSet;
+
 use super::SECTOR_BYTES;
 use super::power::Choice;
-use crate::engine::SortedSet;
-use crate::store::faults::DiskFault;
+use crate::faults::DiskFault;
 
 /// A file's two images and the sectors in which they differ.
 #[derive(Default, Clone)]

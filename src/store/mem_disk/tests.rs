@@ -1,6 +1,6 @@
 use super::*;
-use crate::store::disk::replace_file;
-use crate::store::faults::{DiskFault, Rule};
+use crate::disk::replace_file;
+use crate::faults::{DiskFault, Rule};
 
 fn path(name: &str) -> &Path {
     Path::new(name)

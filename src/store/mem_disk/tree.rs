@@ -3,9 +3,10 @@
 use std::io;
 use std::path::{Component, Path};
 
+use oncelog_engine::SortedMap;
+
 use super::{Choice, FileNode};
-use crate::engine::SortedMap;
-use crate::store::faults::DiskFault;
+use crate::faults::DiskFault;
 
 /// Files and directories by inode number, with the root at 0. Nodes without a name stay in the list.
 #[derive(Clone)]

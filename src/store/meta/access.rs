@@ -8,16 +8,17 @@ use std::path::Path;
 use rusqlite::Row;
 use rusqlite::types::ValueRef::{self, Blob, Integer};
 
+use oncelog_engine::access::{
+    Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
+};
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::fields::Writer;
+
 use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
-use crate::engine::access::{
-    Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
-};
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::fields::Writer;
-use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::StoreError;
+use crate::disk::Disk;
 
 pub(super) const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS acl (resource_type INTEGER, pattern INTEGER, name TEXT, principal TEXT, host TEXT,

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
-use crate::engine::coordinator::offsets::StoredOffset;
-use crate::engine::fields::{Reader, Writer};
-use crate::engine::group::GroupOverrides;
-use crate::engine::group::share::{Cause, DeadRun, Fate, GivenUp, Shipment, WindowRow};
-use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
-use crate::engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
+use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
+use oncelog_engine::coordinator::offsets::StoredOffset;
+use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::group::GroupOverrides;
+use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, Shipment, WindowRow};
+use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
 const TXN: u8 = 1;
 const STAGED: u8 = 1;

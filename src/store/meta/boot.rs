@@ -6,21 +6,22 @@ use std::sync::Arc;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::log::incarnations::Range;
+
 use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
 use super::journal::BesideJournal;
 use super::recent;
 use super::redo::KnownRows;
 use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use crate::engine::log::Incarnations;
-use crate::engine::log::incarnations::Range;
-use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache, fill_cache, reads_same};
-use crate::store::disk::Disk;
-use crate::store::log::dirs_with_records;
-use crate::store::names::{META, META_WAL, NEW_META, UNUSED};
-use crate::store::this_boot::BootNotes;
+use crate::StoreError;
+use crate::cache::{Eviction, drop_cache, fill_cache, reads_same};
+use crate::disk::Disk;
+use crate::log::dirs_with_records;
+use crate::names::{META, META_WAL, NEW_META, UNUSED};
+use crate::this_boot::BootNotes;
 
 /// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
 /// number in `boot`.

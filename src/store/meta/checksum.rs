@@ -8,7 +8,7 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error, ErrorCode, OptionalExtension};
 
 use super::sql_error;
-use crate::store::StoreError;
+use crate::StoreError;
 
 /// Earlier releases do not keep the sum up to date. Each of their startups updates `boot`, and the trigger then
 /// discards the sum. This release stores it again in the same commit.

@@ -18,12 +18,12 @@ use super::boot::open_existing;
 use super::checksum::Checksum;
 use super::failure::write_error;
 use super::{checkpoint, journal, sql_error, wal_bytes};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, read_file, replace_file, size_if_there};
-use crate::store::names::META;
-pub use crate::store::names::STOPPED;
-use crate::store::os_disk::OsDisk;
-use crate::store::this_boot;
+use crate::StoreError;
+use crate::disk::{Disk, read_file, replace_file, size_if_there};
+use crate::names::META;
+pub use crate::names::STOPPED;
+use crate::os_disk::OsDisk;
+use crate::this_boot;
 
 /// Older releases ignore this table. After one has run, the incarnation here differs from that in `boot` and the row is
 /// not used.
@@ -182,7 +182,7 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     this_boot::forget(&disk)?;
     remove_stop_file(&disk)?;
     // A backup has no journal and needs none: whatever is in the journal was written to its own file first.
-    let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
+    let has_journal = crate::journal::FILES.iter().any(|name| root.join(name).exists());
     match fold_recent(&db, &disk) {
         Ok(()) if !has_journal && journal::id(&db).map_err(failed)?.is_some() => {
             let transaction = db.unchecked_transaction().map_err(failed)?;

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use rusqlite::{Error, ErrorCode, ffi};
 
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::names::PROBE;
+use crate::StoreError;
+use crate::disk::Disk;
+use crate::names::PROBE;
 
 /// The probe is larger than any single write of SQLite.
 const PROBE_BYTES: usize = 64 << 10;
@@ -42,8 +42,8 @@ fn probe(disk: &dyn Disk) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::faults::{DiskFault, Operation, Rule};
-    use crate::store::mem_disk::MemDisk;
+    use crate::faults::{DiskFault, Operation, Rule};
+    use crate::mem_disk::MemDisk;
 
     #[test]
     fn an_exceeded_quota_is_a_full_disk() {

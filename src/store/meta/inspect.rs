@@ -6,16 +6,17 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+
 use super::boot::{expected, open_existing};
 use super::checksum::Checksum;
 use super::copied::{self, Birth};
 use super::{Boot, Meta, accept_copy};
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::journal::{FILES, JournaledRows, StoredJournal};
-use crate::store::os_disk::OsDisk;
-use crate::store::this_boot::BootNotes;
+use crate::StoreError;
+use crate::disk::Disk;
+use crate::journal::{FILES, JournaledRows, StoredJournal};
+use crate::os_disk::OsDisk;
+use crate::this_boot::BootNotes;
 
 pub struct InspectedMeta {
     /// Every row, including those that are only in the journal.

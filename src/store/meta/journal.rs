@@ -9,17 +9,18 @@ use std::sync::Arc;
 use rusqlite::types::ValueRef::Integer;
 use rusqlite::{Connection, ErrorCode};
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::known_bugs::{Bug, is_in};
+
 use super::checksum::{Checksum, SCHEMA, unreadable};
 use super::failure::write_error;
 use super::recent::Recent;
 use super::redo::{self, KnownRows};
 use super::{Meta, restart_wal, sql_error};
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::journal::{JournaledRows, StoredJournal};
-use crate::store::this_boot::ThisBoot;
+use crate::StoreError;
+use crate::disk::Disk;
+use crate::journal::{JournaledRows, StoredJournal};
+use crate::this_boot::ThisBoot;
 
 /// `user_version` while a journal is in use. A later migration must skip this number and the next constant's.
 pub(super) const VERSION: i64 = 3;

@@ -2,17 +2,18 @@
 
 use rusqlite::{Connection, Row};
 
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
+use oncelog_engine::group::GroupRow;
+use oncelog_engine::group::consumer::MemberRow;
+use oncelog_engine::{GroupId, PartitionId, TopicId, TransactionalId};
+
 use super::checksum::Checksum;
 use super::journal::BesideJournal;
 use super::redo::KnownRows;
 use super::{Meta, access, body, sql_error};
-use crate::engine::catalog::Topic;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
-use crate::engine::group::GroupRow;
-use crate::engine::group::consumer::MemberRow;
-use crate::engine::{GroupId, PartitionId, TopicId, TransactionalId};
-use crate::store::StoreError;
+use crate::StoreError;
 
 impl Meta {
     /// Reads all rows. Fails with `Damaged` and the table's name if a row cannot be decoded.

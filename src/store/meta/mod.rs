@@ -36,11 +36,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
+use oncelog_engine::coordinator::rows::{RowKey, Rows};
+
 use super::disk::{Disk, File, write_and_sync};
 use super::space::Space;
 use super::this_boot::ThisBoot;
-use crate::engine::coordinator::rows::{RowKey, Rows};
-use crate::store::StoreError;
+use crate::StoreError;
 
 /// A write-ahead log of this length is checkpointed even under load. All requests wait a few milliseconds for a
 /// checkpoint, but a longer log takes more space and slows startup after a crash.
@@ -281,7 +282,7 @@ impl CoordinatorStore for Meta {
         }
         let Self { db, disk, .. } = *self;
         let failed = |error: rusqlite::Error| write_error(&*disk, "close", &error);
-        crate::store::journal::remove_files(&*disk)?;
+        crate::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
         truncate_wal(&db, &*disk)?;
         db.close().map_err(|(_, e)| sql_error("close", &e))?;

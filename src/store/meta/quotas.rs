@@ -3,12 +3,13 @@
 use rusqlite::Row;
 use rusqlite::types::ValueRef::{Integer, Null};
 
+use oncelog_engine::fields::Writer;
+use oncelog_engine::quota::{Entity, Name, Rates};
+
 use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
-use crate::engine::fields::Writer;
-use crate::engine::quota::{Entity, Name, Rates};
-use crate::store::StoreError;
+use crate::StoreError;
 
 pub(super) const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS quota (user_kind INTEGER, user TEXT, client_kind INTEGER, client_id TEXT,

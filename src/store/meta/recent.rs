@@ -7,11 +7,12 @@
 
 use rusqlite::{Connection, Error};
 
+use oncelog_engine::fields::Reader;
+
 use super::checksum::{Checksum, damaged, unreadable};
 use super::redo::{self, KnownRows};
-use crate::engine::fields::Reader;
-use crate::store::disk::Disk;
-use crate::store::{Sizes, StoreError};
+use crate::disk::Disk;
+use crate::{Sizes, StoreError};
 
 /// Earlier releases see an empty table, because they refuse the version in which it has rows.
 pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER PRIMARY KEY, body BLOB NOT NULL)";

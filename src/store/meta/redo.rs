@@ -7,13 +7,14 @@ use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
+use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::{SortedMap, SortedSet};
+
 use self::Leaves::{Nothing, OnlyRow, Queried, Row};
 use super::checksum::{Checksum, Selection, sum_of, value_of};
 use super::{access, body, quotas, subscriptions};
-use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use crate::engine::fields::{Reader, Writer};
-use crate::engine::log::Incarnations;
-use crate::engine::{SortedMap, SortedSet};
 
 const VERSION: u8 = 1;
 

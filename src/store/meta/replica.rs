@@ -8,18 +8,19 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
+use oncelog_engine::access::Access;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::Incarnations;
+
 use super::boot::{create_tables, open_file, ranges};
 use super::checksum::{Checksum, unreadable};
 use super::load::Tables;
 use super::redo::{self, KnownRows};
 use super::{accept_copy, access, quotas, schema, subscriptions};
-use crate::engine::access::Access;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::Rows;
-use crate::engine::log::Incarnations;
-use crate::known_bugs::{Bug, is_in};
-use crate::store::StoreError;
-use crate::store::names::META;
+use crate::StoreError;
+use crate::names::META;
 
 pub struct Replica {
     db: Connection,

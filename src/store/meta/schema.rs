@@ -3,7 +3,7 @@
 use rusqlite::Connection;
 
 use super::{journal, sql_error};
-use crate::store::StoreError;
+use crate::StoreError;
 
 /// "oncelog" as SQLite's application id: `OnCe`.
 const APPLICATION_ID: i64 = 0x4F6E_4365;

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::SortedMap;
+use oncelog_engine::client_metrics::Subscription;
+use oncelog_engine::fields::Writer;
+
 use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
-use crate::engine::SortedMap;
-use crate::engine::client_metrics::Subscription;
-use crate::engine::fields::Writer;
-use crate::store::StoreError;
+use crate::StoreError;
 
 const NAME: &str = "client_metrics";
 pub(super) const TABLE: &str = "

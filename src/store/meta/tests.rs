@@ -5,22 +5,23 @@ mod recent;
 
 use std::os::unix::fs::PermissionsExt;
 
+use oncelog_engine::access::samples::{acl, credential};
+use oncelog_engine::access::{SaltSecret, ScramMechanism};
+use oncelog_engine::catalog::{Topic, TopicSettings};
+use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
+use oncelog_engine::coordinator::offsets::StoredOffset;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, RowKey, RowValue};
+use oncelog_engine::fields::Writer;
+use oncelog_engine::group::{Group, GroupRow};
+use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
+
 use super::*;
-use crate::engine::access::tests::{acl, credential};
-use crate::engine::access::{SaltSecret, ScramMechanism};
-use crate::engine::catalog::{Topic, TopicSettings};
-use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
-use crate::engine::coordinator::offsets::StoredOffset;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, RowKey, RowValue};
-use crate::engine::fields::Writer;
-use crate::engine::group::{Group, GroupRow};
-use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
-use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
-use crate::store::journal::{FILES, Journal, OpenedJournal};
-use crate::store::os_disk::OsDisk;
-use crate::store::space::{Space, SpaceLimits};
+use crate::journal::{FILES, Journal, OpenedJournal};
+use crate::os_disk::OsDisk;
+use crate::space::{Space, SpaceLimits};
 
 /// The beginning of 2026, and the incarnation of a startup in that second.
 const WALL_MS: i64 = 1_767_225_600_000;
@@ -146,21 +147,21 @@ fn every_row() -> SortedMap<RowKey, RowValue> {
     rows.into_iter().chain(access_rows()).chain(client_rows()).collect()
 }
 
-fn settings() -> crate::engine::group::GroupConfig {
-    crate::engine::group::GroupConfig {
+fn settings() -> oncelog_engine::group::GroupConfig {
+    oncelog_engine::group::GroupConfig {
         min_session_timeout_ms: 1,
         max_session_timeout_ms: 2,
         initial_rebalance_delay_ms: 0,
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 1,
-        tuning: crate::engine::group::GroupTuning::DEFAULT,
+        tuning: oncelog_engine::group::GroupTuning::DEFAULT,
     }
 }
 
 fn group_row() -> Vec<u8> {
-    let claim = crate::engine::MemberClaim { generation: -1, member: "".into(), instance: None };
-    let group = crate::engine::group::commit_to_unknown(&claim, false, Now { mono_ms: 0, wall_ms: 5 });
+    let claim = oncelog_engine::MemberClaim { generation: -1, member: "".into(), instance: None };
+    let group = oncelog_engine::group::commit_to_unknown(&claim, false, Now { mono_ms: 0, wall_ms: 5 });
     group.unwrap().row().encode()
 }
 
@@ -538,12 +539,12 @@ fn bodies_cut_short_anywhere_are_refused() {
 
 /// Quotas with each kind of name, and a subscription.
 fn client_rows() -> Vec<(RowKey, RowValue)> {
-    use crate::engine::quota::{Entity, Name, Rates};
+    use oncelog_engine::quota::{Entity, Name, Rates};
     let quota = |user, client_id, produce, fetch| {
         (RowKey::Quota(Entity { user, client_id }), RowValue::Quota(Rates { produce, fetch }))
     };
     let configs = [("metrics", ""), ("interval.ms", "0100")].map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let subscription = crate::engine::client_metrics::Subscription::of(configs.into()).unwrap();
+    let subscription = oncelog_engine::client_metrics::Subscription::of(configs.into()).unwrap();
     vec![
         (RowKey::Subscription("1e3".into()), RowValue::Subscription(Arc::new(subscription))),
         quota(Name::Default, Name::Absent, Some(1), None),
@@ -619,8 +620,7 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
 fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
     let (mut meta, ..) = open(root)?;
     let (disk, id) = (Arc::clone(&meta.disk), uuid::Uuid::new_v4().as_u64_pair().1);
-    let started =
-        crate::store::journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
+    let started = crate::journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
     Ok((meta, started))
 }
 
@@ -718,7 +718,7 @@ fn the_version_is_3_exactly_while_a_journal_is_in_use() {
             start(root, 0).unwrap();
         },
         |meta, root| {
-            crate::store::journal::remove_files(&*meta.disk).unwrap();
+            crate::journal::remove_files(&*meta.disk).unwrap();
             drop(meta);
             assert!(matches!(start(root, 0), Err(StoreError::Damaged(why)) if why.contains("journal-0 is missing")));
             accept_copy(root).unwrap();
@@ -745,7 +745,7 @@ fn the_version_is_3_exactly_while_a_journal_is_in_use() {
 
 #[test]
 fn an_interrupted_wal_truncation_undoes_no_commit() {
-    use crate::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+    use crate::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
     let (root, faults) = (tempfile::tempdir().unwrap(), DiskFaults::default());
     let disk: Arc<dyn Disk> = Arc::new(FaultyDisk::new(Arc::new(OsDisk::new(root.path()).unwrap()), faults.clone()));
     let open = || Meta::open(&disk, root.path(), "cluster", 1_700_000_000_000).unwrap().0;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::store::disk::replace_file;
+use crate::disk::replace_file;
 
 #[test]
 fn files_do_what_the_trait_says() {
@@ -80,6 +80,6 @@ fn an_overwrite_is_in_the_file_at_once() {
         wanted[at..at + 12].fill(byte);
         file.write_at(&[IoSlice::new(&[9; 12])], wanted.len() as u64).unwrap();
         wanted.extend([9; 12]);
-        assert_eq!(crate::store::disk::read_file(&disk, Path::new("a"), u64::MAX).unwrap(), wanted);
+        assert_eq!(crate::disk::read_file(&disk, Path::new("a"), u64::MAX).unwrap(), wanted);
     }
 }

@@ -1,8 +1,9 @@
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+
 use super::*;
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use crate::store::disk::File;
-use crate::store::mem_disk::MemDisk;
-use crate::store::meta::{CoordinatorStore, StoreWithReserve};
+use crate::disk::File;
+use crate::mem_disk::MemDisk;
+use crate::meta::{CoordinatorStore, StoreWithReserve};
 
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
@@ -125,7 +126,7 @@ fn renewed(space: &Space) -> bool {
 
 #[test]
 fn a_partial_reserve_is_removed() {
-    use crate::store::faults::{DiskFault, Operation, Rule};
+    use crate::faults::{DiskFault, Operation, Rule};
     for (operation, after) in [(Operation::Write, 1), (Operation::Sync, 0), (Operation::Rename, 0)] {
         let disk = MemDisk::default();
         let limits = SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF };
@@ -191,7 +192,7 @@ fn a_commit_on_a_full_disk_is_retried_once_with_the_reserve() {
     let (mut decision, mut counters) = (Rows::default(), Rows::default());
     decision.put(RowKey::PendingMarkers(1), None);
     counters
-        .put(RowKey::IdCounters, Some(RowValue::IdCounters(crate::engine::coordinator::rows::IdCounters::default())));
+        .put(RowKey::IdCounters, Some(RowValue::IdCounters(oncelog_engine::coordinator::rows::IdCounters::default())));
     assert!(matches!(store.commit(&counters), Err(StoreError::Full(_))), "not every row may use the reserve");
     assert_eq!(store.commit(&decision).unwrap(), 1);
     disk.remove(Path::new("commit-0")).unwrap();
@@ -202,8 +203,8 @@ fn a_commit_on_a_full_disk_is_retried_once_with_the_reserve() {
 
 #[test]
 fn access_can_be_revoked_on_a_full_disk() {
-    use crate::engine::access::ScramMechanism::Sha256;
-    use crate::engine::access::tests::{acl, credential};
+    use oncelog_engine::access::ScramMechanism::Sha256;
+    use oncelog_engine::access::samples::{acl, credential};
     for (key, value) in [
         (RowKey::Acl(Arc::new(acl("deny a Write topic *"))), RowValue::Acl),
         (RowKey::Credential("a".into(), Sha256), RowValue::Credential(credential(Sha256, 4_096))),

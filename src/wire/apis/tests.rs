@@ -11,7 +11,7 @@ fn the_table_agrees_with_the_codec() {
         let (range, ours) = (key.valid_versions(), api.versions());
         // `wire::share` has the last version of these.
         let own = i16::from([Api::ShareFetch, Api::ShareAcknowledge, Api::DescribeShareGroupOffsets].contains(&api));
-        let own = own + i16::from(crate::wire::guard::earlier::is_rewritten(api, ours.highest));
+        let own = own + i16::from(crate::guard::earlier::is_rewritten(api, ours.highest));
         assert!(range.min <= ours.lowest && ours.highest - own <= range.max, "{api}: the codec decodes {range}");
         for version in ours.lowest..=ours.highest {
             let (request, response) = (key.request_header_version(version), key.response_header_version(version));
@@ -38,7 +38,7 @@ fn only_produce_lists_what_it_does_not_serve_and_runs_ahead() {
 /// `docs/protocol.md` lists every API with the versions that are served, and nothing else.
 #[test]
 fn the_documentation_has_this_table() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/protocol.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/protocol.md")).unwrap();
     let rows = page.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit());
     let documented: Vec<String> = rows.map(|row| row.split(" | ").take(3).collect::<Vec<_>>().join(" | ")).collect();
     let row = |api: &Api| {

@@ -1,6 +1,7 @@
+use oncelog_engine::refusal::Refusal;
+
 use super::{code, code_for, fenced};
-use crate::engine::refusal::Refusal;
-use crate::wire::Api;
+use crate::Api;
 use kafka_protocol::ResponseError;
 
 /// The codec's name for each error code matches the name of the `Refusal` variant.

@@ -2,9 +2,10 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::Decodable;
 
+use oncelog_engine::{TopicId, TopicKey};
+
 use super::{INLINE_BYTES, Partition, Writer};
-use crate::engine::{TopicId, TopicKey};
-use crate::wire::Api;
+use crate::Api;
 
 fn joined(pieces: &[Bytes]) -> Bytes {
     let mut whole = BytesMut::new();

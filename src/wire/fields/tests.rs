@@ -13,10 +13,11 @@ use kafka_protocol::messages::{self, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use uuid::Uuid;
 
-use crate::engine::{Outcome, Producer};
-use crate::wire::produce::{PartitionResponse, ProduceRequest};
-use crate::wire::transactions::{AddOffsets, AddPartitions, EndTxn};
-use crate::wire::{Api, Malformed};
+use oncelog_engine::{Outcome, Producer};
+
+use crate::produce::{PartitionResponse, ProduceRequest};
+use crate::transactions::{AddOffsets, AddPartitions, EndTxn};
+use crate::{Api, Malformed};
 
 const PRODUCER: Producer = Producer { id: 1 << 40, epoch: 300 };
 /// The length of each topic's name and its number of partitions. From 127 on, a compact length takes two bytes.

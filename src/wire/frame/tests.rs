@@ -1,5 +1,5 @@
 use super::{FrameError, FrameKind, FrameLimits, classify, length};
-use crate::wire::Api;
+use crate::Api;
 
 #[test]
 fn a_length_is_checked_before_anything_is_allocated() {

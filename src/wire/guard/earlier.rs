@@ -7,9 +7,10 @@
 use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
+use oncelog_engine::TopicId;
+
 use super::{Malformed, Walk};
-use crate::engine::TopicId;
-use crate::wire::Api;
+use crate::Api;
 
 const ID_BYTES: usize = 16;
 /// The length of an id in hex, which is also its compact length prefix less one.

@@ -10,6 +10,8 @@
 //! 32767 bytes (V-105) and varints above 32 bits. Trailing bytes are ignored, as in Kafka (V-105).
 
 pub mod earlier;
+#[cfg(any(test, feature = "testing"))]
+pub mod samples;
 pub mod shapes;
 
 use super::apis::Api;
@@ -226,4 +228,4 @@ impl<'a> Walk<'a> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

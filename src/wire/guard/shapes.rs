@@ -3,7 +3,7 @@
 mod share;
 mod tools;
 
-use crate::wire::apis::Api;
+use crate::apis::Api;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Kind {

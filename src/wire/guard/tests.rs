@@ -1,7 +1,8 @@
-use super::shapes::{Field, Kind, Shape, of};
+use super::samples::Writer;
+use super::shapes::{Kind, Shape, of};
 use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check, earlier};
-use crate::wire::Api;
-use crate::wire::cursor::{Cursor, Width};
+use crate::Api;
+use crate::cursor::{Cursor, Width};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -122,122 +123,6 @@ fn decode_share<T: Decodable + Encodable>(body: &Bytes, fixed: usize, added: usi
 
 fn every_version() -> impl Iterator<Item = (Api, i16)> {
     Api::ALL.iter().flat_map(|&api| (api.versions().lowest..=api.versions().highest).map(move |version| (api, version)))
-}
-
-/// Writes a body from its shape, and remembers where its lengths and counts are.
-struct Writer {
-    bytes: BytesMut,
-    api: Api,
-    version: i16,
-    /// The number of elements in every array.
-    elements: usize,
-    /// Whether nullable fields are null.
-    nulls: bool,
-    noise: u8,
-    counts: Vec<usize>,
-    lengths: Vec<usize>,
-    tag_counts: Vec<usize>,
-}
-
-impl Writer {
-    fn write(api: Api, version: i16, elements: usize, nulls: bool) -> Self {
-        let mut writer = Self {
-            bytes: BytesMut::new(),
-            api,
-            version,
-            elements,
-            nulls,
-            noise: 0,
-            counts: vec![],
-            lengths: vec![],
-            tag_counts: vec![],
-        };
-        writer.shape(of(api));
-        writer
-    }
-
-    fn flexible(&self) -> bool {
-        self.api.is_flexible(self.version)
-    }
-
-    fn body(&self) -> Bytes {
-        self.bytes.clone().freeze()
-    }
-
-    /// Writes varied nonzero bytes that are also valid text.
-    fn noise(&mut self, length: usize) {
-        for _ in 0..length {
-            self.noise = (self.noise + 1) % 26;
-            self.bytes.put_u8(b'a' + self.noise);
-        }
-    }
-
-    fn shape(&mut self, shape: &'static Shape) {
-        for field in shape.fields_in(self.version) {
-            self.field(field);
-        }
-        if self.flexible() {
-            self.tag_counts.push(self.bytes.len());
-            self.bytes.put_u8(0);
-        }
-    }
-
-    fn field(&mut self, field: &'static Field) {
-        let null = self.nulls && self.version >= field.null_since;
-        match field.kind {
-            Kind::Fixed(1) => self.bytes.put_u8(1),
-            Kind::Fixed(width) => self.noise(width),
-            Kind::Struct(shape) => self.shape(shape),
-            Kind::Maybe(_) if null => self.bytes.put_i8(-1),
-            Kind::Maybe(shape) => {
-                self.bytes.put_u8(1);
-                self.shape(shape);
-            }
-            Kind::Text | Kind::Blob => {
-                self.lengths.push(self.bytes.len());
-                let length = if null { None } else { Some(3 + usize::from(self.noise % 4)) };
-                self.length(length, matches!(field.kind, Kind::Text));
-                self.noise(length.unwrap_or(0));
-            }
-            Kind::FixedList(_) | Kind::TextList | Kind::List(_) => {
-                self.counts.push(self.bytes.len());
-                let count = if null { None } else { Some(self.elements) };
-                self.length(count, false);
-                for _ in 0..count.unwrap_or(0) {
-                    self.element(field.kind);
-                }
-            }
-        }
-    }
-
-    fn element(&mut self, kind: Kind) {
-        match kind {
-            Kind::List(shape) => self.shape(shape),
-            Kind::TextList => {
-                self.lengths.push(self.bytes.len());
-                self.length(Some(4), true);
-                self.noise(4);
-            }
-            Kind::FixedList(width) => self.noise(width),
-            Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::Maybe(_) | Kind::Struct(_) => unreachable!("not an array"),
-        }
-    }
-
-    fn length(&mut self, length: Option<usize>, short: bool) {
-        let value = length.map_or(-1, |length| i32::try_from(length).unwrap());
-        if self.flexible() {
-            self.bytes.put_u8(u8::try_from(value + 1).unwrap());
-        } else if short {
-            self.bytes.put_i16(i16::try_from(value).unwrap());
-        } else {
-            self.bytes.put_i32(value);
-        }
-    }
-}
-
-/// A body in which every array has an element and nothing is null.
-pub(crate) fn sample(api: Api, version: i16) -> Bytes {
-    Writer::write(api, version, 1, false).body()
 }
 
 /// The guard consumes each valid body completely and refuses every truncation. The bodies cover all APIs and versions,

@@ -1,5 +1,5 @@
 use super::{RequestHeader, correlation_id, put_response, take_request, unsupported_api_versions};
-use crate::wire::{Api, Malformed};
+use crate::{Api, Malformed};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsResponse, RequestHeader as Theirs, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes, encode_request_header_into_buffer};

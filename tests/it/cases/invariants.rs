@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeProducersRequest, ListTransactionsRequest};
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::raw::data::{Isolation, LATEST};
 use crate::raw::{Client, text};

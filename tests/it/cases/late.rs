@@ -1,6 +1,6 @@
 //! Requests that arrive after their transaction has ended.
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
 use super::invariants::check_invariants;

@@ -1,6 +1,6 @@
 //! Producers whose state has expired, and records that a partition refuses.
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;

@@ -2,8 +2,8 @@
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ListTransactionsRequest, ProduceRequest};
-use oncelog::clock::Clock;
-use oncelog::config::Config;
+use oncelog_clock::Clock;
+use oncelog_config::Config;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
 use super::invariants::{check_invariants, producers};

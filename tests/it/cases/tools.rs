@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest, ListTransactionsResponse};
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use super::invariants::{check_invariants, producers};
 use crate::process::child::{PATIENCE, Server, eventually, now};

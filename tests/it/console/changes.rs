@@ -1,9 +1,9 @@
 //! Topics changed, records sent and transactions ended through the console.
 
-use oncelog::config::ListenerName;
-use oncelog::engine::partition::{Grant, MarkerRequest};
-use oncelog::engine::{Outcome, Producer};
-use oncelog::runtime::messages::{Outgoing, PartitionMessage};
+use oncelog_config::ListenerName;
+use oncelog_engine::partition::{Grant, MarkerRequest};
+use oncelog_engine::{Outcome, Producer};
+use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use serde_json::json;
 
 use super::{column, fields, open, with_topic};

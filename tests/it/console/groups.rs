@@ -1,9 +1,9 @@
 //! Why a group lags, and resets of its offsets.
 
-use oncelog::clock::Clock;
-use oncelog::engine::Refusal;
-use oncelog::engine::coordinator::offsets::OffsetReset;
-use oncelog::runtime::audit::Author;
+use oncelog_clock::Clock;
+use oncelog_engine::Refusal;
+use oncelog_engine::coordinator::offsets::OffsetReset;
+use oncelog_runtime::audit::Author;
 use serde_json::json;
 
 use super::{fields, list, open, with_topic};

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use oncelog::config::{ConsoleBind, HostPort};
+use oncelog_config::{ConsoleBind, HostPort};
 use serde_json::json;
 
 use super::{OWN, column, with_topic};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use oncelog::config::{SchemaRegistry, Secret};
+use oncelog_config::{SchemaRegistry, Secret};
 use serde_json::{Value, json};
 
 use super::{column, fields, list};

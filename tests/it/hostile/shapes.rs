@@ -20,8 +20,8 @@ use kafka_protocol::messages::{
     TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::Encodable;
-use oncelog::wire::Api;
-use oncelog::wire::guard::earlier::is_rewritten;
+use oncelog_wire::Api;
+use oncelog_wire::guard::earlier::is_rewritten;
 
 /// The kind of a request's first count or length, with the valid body bytes that precede it.
 pub(super) enum Weak {

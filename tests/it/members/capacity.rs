@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 
 use kafka_protocol::messages::{ApiVersionsRequest, FetchRequest, FetchResponse};
-use oncelog::clock::Clock;
-use oncelog::config::{DeclaredAcl, Reads};
-use oncelog::server::BackEnds;
+use oncelog_clock::Clock;
+use oncelog_config::{DeclaredAcl, Reads};
+use oncelog_server::BackEnds;
 use oncelog_test_support::child::{eventually, page};
 use parking_lot::Mutex;
 

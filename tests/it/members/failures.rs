@@ -11,12 +11,12 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     JoinGroupRequest, ListGroupsRequest, ListTransactionsRequest, MetadataRequest, SyncGroupRequest,
 };
-use oncelog::clock::Clock;
-use oncelog::config::{Config, DeclaredAcl, DeclaredUser, Secret};
-use oncelog::server::BackEnds;
-use oncelog::store::cluster::backend::{Listed, Objects, Unavailable};
-use oncelog::store::cluster::memory::MemObjects;
-use oncelog::store::cluster::{Checkpoint, export};
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::{Listed, Objects, Unavailable};
+use oncelog_cluster::memory::MemObjects;
+use oncelog_cluster::{Checkpoint, export};
+use oncelog_config::{Config, DeclaredAcl, DeclaredUser, Secret};
+use oncelog_server::BackEnds;
 use oncelog_test_support::child::{eventually, page};
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -117,7 +117,7 @@ fn followers_wait_for_a_large_entry() {
     let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| config.cluster.lease_ms = 4_000);
     let (release, released) = channel::<()>();
     let released = Mutex::new(released);
-    let hold = move |row: &oncelog::store::cluster::backend::Row| {
+    let hold = move |row: &oncelog_cluster::backend::Row| {
         if row.body.len() > 10 << 20 {
             _ = released.lock().recv();
         }
@@ -312,7 +312,7 @@ fn an_export_refuses_a_database_that_the_journal_has_left() {
     let before = sign();
     eventually("a newer sign", || (sign() != before).then_some(()));
     leader.crash();
-    let (cache, to) = (TempDir::new().unwrap(), oncelog::store::mem_disk::MemDisk::default());
+    let (cache, to) = (TempDir::new().unwrap(), oncelog_store::mem_disk::MemDisk::default());
     let refused = export(&old.setup(&cache), None, &to, &|_| {}).unwrap_err().to_string();
     assert!(refused.contains("leads to the new primary"), "{refused}");
 }

@@ -6,7 +6,7 @@ use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, CreatePartitionsRequest, CreateTopicsRequest, UnregisterBrokerRequest,
 };
-use oncelog::config::Reads;
+use oncelog_config::Reads;
 use oncelog_test_support::child::eventually;
 
 use super::{Follower, follower_on, leader};

@@ -1,9 +1,9 @@
 //! Members whose settings differ.
 
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
-use oncelog::clock::Clock;
-use oncelog::config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
-use oncelog::runtime::cluster::Strictness;
+use oncelog_clock::Clock;
+use oncelog_config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
+use oncelog_runtime::cluster::Strictness;
 use oncelog_test_support::child::{eventually, page};
 use tokio::runtime::Runtime;
 

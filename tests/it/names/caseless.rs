@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog::store::disk::{Disk, File};
+use oncelog_store::disk::{Disk, File};
 
 pub(super) struct Caseless(pub(super) Arc<dyn Disk>);
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use oncelog::store::meta::accept_copy;
+use oncelog_store::meta::accept_copy;
 
 use super::child::{Server, eventually, now};
 use super::copies::copy_dir;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog::store::meta::accept_copy;
+use oncelog_store::meta::accept_copy;
 
 use super::child::{Said, run};
 use super::{oncelog, serve};

@@ -6,10 +6,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog::config::{Config, HostPort, ListenerName, OnSyncFailure};
-use oncelog::server::{Dependencies, start};
-use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
-use oncelog::telemetry;
+use oncelog_broker::telemetry;
+use oncelog_config::{Config, HostPort, ListenerName, OnSyncFailure};
+use oncelog_server::{Dependencies, start};
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use tempfile::TempDir;
 
 use super::child::{Server, eventually, free_port};

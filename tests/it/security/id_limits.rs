@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::JoinGroupRequest;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;

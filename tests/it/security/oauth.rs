@@ -9,8 +9,8 @@ use std::time::UNIX_EPOCH;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use kafka_protocol::messages::SaslAuthenticateRequest;
-use oncelog::auth::tls::Acceptor;
-use oncelog::config::Tls;
+use oncelog_auth::tls::Acceptor;
+use oncelog_config::Tls;
 use parking_lot::Mutex;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
@@ -62,7 +62,7 @@ fn trusting(jwks: &str, more: &[&str]) -> Server {
 fn verdict(server: &Server, token: &str) -> Option<bool> {
     let mut client = server.connect();
     client.sasl_handshake(1, BEARER);
-    let request = SaslAuthenticateRequest::default().with_auth_bytes(oncelog::auth::oauth::message(token).into());
+    let request = SaslAuthenticateRequest::default().with_auth_bytes(oncelog_auth::oauth::message(token).into());
     client.try_call(2, &request).ok().map(|answer| answer.error_code == 0 && answer.auth_bytes.is_empty())
 }
 
@@ -107,7 +107,7 @@ fn only_a_valid_token_is_accepted_and_only_for_its_lifetime() {
     // The first response to an invalid token has no error code, but the client must not be authenticated.
     let mut client = server.connect();
     client.sasl_handshake(1, BEARER);
-    assert_eq!(client.sasl_authenticate(oncelog::auth::oauth::message("x")).error_code, 0);
+    assert_eq!(client.sasl_authenticate(oncelog_auth::oauth::message("x")).error_code, 0);
     assert_closed(client);
 
     std::fs::write(&file, jwks(2)).unwrap();
@@ -183,7 +183,7 @@ fn keys_come_through_the_proxy_unless_their_host_is_exempt() {
     let (dir, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
     // This address leads to loopback, but is not exempt as 127.0.0.1 is.
     let host = "0.0.0.0";
-    oncelog::auth::dev_certs::ensure(dir.path(), &[host.to_owned()]).unwrap();
+    oncelog_auth::dev_certs::ensure(dir.path(), &[host.to_owned()]).unwrap();
     let [keys, tunnels] = [(); 2].map(|()| runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap());
     let (provider, through) = (keys.local_addr().unwrap(), format!("http://{}", tunnels.local_addr().unwrap()));
     let asked = Arc::new(Mutex::new(String::new()));

@@ -7,9 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use kafka_protocol::messages::{
     ApiVersionsRequest, FetchRequest, MetadataRequest, ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
-use oncelog::auth::{plain, scram};
-use oncelog::engine::access::ScramMechanism::Sha256;
-use oncelog::wire::Api;
+use oncelog_auth::{plain, scram};
+use oncelog_engine::access::ScramMechanism::Sha256;
+use oncelog_wire::Api;
 use ring::hmac;
 
 use crate::process::child::{Server, eventually, now};
@@ -86,7 +86,7 @@ fn proved(challenge: &str, front: &str) -> String {
     let front = front.replace("NONCE", parsed.nonce);
     let sign = |key: &[u8], text: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes());
     let key = sign(&scram::salted_password(Sha256, b"wonderland", &parsed.salt, parsed.iterations), "Client Key");
-    let signature = sign(&oncelog::auth::sha256(key.as_ref()), &format!("n=alice,r=abc,{challenge},{front}"));
+    let signature = sign(&oncelog_auth::sha256(key.as_ref()), &format!("n=alice,r=abc,{challenge},{front}"));
     let proof: Vec<u8> = key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
     format!("{front},p={}", STANDARD.encode(proof))
 }

@@ -12,10 +12,10 @@ use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest,
     DescribeUserScramCredentialsRequest,
 };
-use oncelog::auth::scram::salted_password;
-use oncelog::config::{Config, ListenerName, Mechanism};
-use oncelog::engine::access::ScramMechanism::{self, Sha256, Sha512};
-use oncelog::engine::access::{ANY, CLUSTER, Operation, PatternType, Permission, ResourceType};
+use oncelog_auth::scram::salted_password;
+use oncelog_config::{Config, ListenerName, Mechanism};
+use oncelog_engine::access::ScramMechanism::{self, Sha256, Sha512};
+use oncelog_engine::access::{ANY, CLUSTER, Operation, PatternType, Permission, ResourceType};
 
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, run};

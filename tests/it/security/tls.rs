@@ -21,7 +21,7 @@ pub(super) struct Certs(TempDir);
 impl Certs {
     pub(super) fn new() -> Self {
         let dir = TempDir::new().unwrap();
-        oncelog::auth::dev_certs::ensure(dir.path(), &[]).unwrap();
+        oncelog_auth::dev_certs::ensure(dir.path(), &[]).unwrap();
         Self(dir)
     }
 

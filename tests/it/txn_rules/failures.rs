@@ -5,9 +5,9 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog::engine::coordinator::rows::Rows;
-use oncelog::store::StoreError;
-use oncelog::store::meta::CoordinatorStore;
+use oncelog_engine::coordinator::rows::Rows;
+use oncelog_store::StoreError;
+use oncelog_store::meta::CoordinatorStore;
 
 use super::{FREE, HELD, Scene, until};
 use crate::raw::Client;

@@ -1,6 +1,6 @@
 //! The errors of a fenced producer (T-607, C-29) in every API and version of the classic protocol.
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use super::{FREE, HELD, Scene, until};
 use crate::raw::Client;

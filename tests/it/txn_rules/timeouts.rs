@@ -1,6 +1,6 @@
 //! Transactions that outlive their timeout (T-601 to T-606), in virtual time.
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use super::{FREE, Scene, until};
 use crate::raw::Client;

@@ -25,16 +25,17 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::dice::Dice;
-use crate::engine::Now;
-use crate::runtime::cluster::Membership;
-use crate::runtime::harness::{Db, Harness};
-use crate::store::StoreError;
-use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
-use crate::store::cluster::{
+use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
+use oncelog_cluster::{
     Bucket, Checkpoint, Claimed, Finished, Follower, Limits, Pack, RestoreRequest, Restored, Writer, restore,
 };
-use crate::store::mem_disk::MemDisk;
+use oncelog_engine::Now;
+use oncelog_runtime::cluster::Membership;
+use oncelog_runtime::harness::{Db, Harness};
+use oncelog_store::StoreError;
+use oncelog_store::mem_disk::MemDisk;
+
+use crate::dice::Dice;
 pub use copies::BucketCopy;
 pub use process::KILLED;
 use process::{Process, SimTiming};

@@ -6,25 +6,26 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
+use oncelog_runtime::damage::Damages;
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_runtime::harness::{Db, Harness};
+use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
+use oncelog_runtime::partition::published::Availability;
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::disk::{read_file, replace_file};
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::log::{LogRead, ReadMode};
+use oncelog_store::mem_disk::PowerCut;
+use oncelog_store::names::DAMAGE_DIR;
+
 use crate::cluster::{Cluster, Rates, Shared};
 use crate::dice::Dice;
-use crate::engine::batch::Header;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::{Offset, PartitionId, SortedMap, SortedSet};
 use crate::run::{Mode, mount};
-use crate::runtime::damage::Damages;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::{Db, Harness};
-use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
-use crate::runtime::partition::published::Availability;
 use crate::sizes::small_options;
-use crate::store::StoreError;
-use crate::store::damage_notes::ReadAt;
-use crate::store::disk::{read_file, replace_file};
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::log::{LogRead, ReadMode};
-use crate::store::mem_disk::PowerCut;
-use crate::store::names::DAMAGE_DIR;
 
 const STEPS: u32 = 60;
 const BATCHES: u32 = 90;
@@ -280,7 +281,7 @@ impl Run<'_> {
         self.recheck_now();
         assert_eq!(self.damages.reasons(), [""; 0], "nothing is damaged");
         self.damages.store().unwrap();
-        let file = Path::new(DAMAGE_DIR).join(crate::store::names::DAMAGE_FILE);
+        let file = Path::new(DAMAGE_DIR).join(oncelog_store::names::DAMAGE_FILE);
         assert!(!self.harness.log_disk().exists(&file).unwrap(), "the notes stay");
     }
 }

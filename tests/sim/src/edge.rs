@@ -5,24 +5,25 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::dice::Dice;
-use crate::engine::batch::Header;
-use crate::engine::batch::check::TimestampType;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::catalog::CreateTopic;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
-use crate::engine::partition::{AdminMarker, TxnProtocol};
-use crate::engine::txn::{Addition, ConsumerOffset};
-use crate::engine::{
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::{AdminMarker, TxnProtocol};
+use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
     TransactionalId,
 };
-use crate::known_bugs::{Bug, is_in};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::{
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::{
     Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TopicKey,
 };
+
+use crate::dice::Dice;
 use crate::sizes::STORE;
 use crate::swarm::Swarm;
 

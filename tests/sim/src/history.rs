@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
+
 use crate::edge::is_acks_one;
-use crate::engine::{Offset, Outcome, PartitionId, Producer};
 
 /// A batch that a client created. Its records contain its number.
 #[derive(Debug, Clone)]

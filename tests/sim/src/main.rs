@@ -5,7 +5,8 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use oncelog_sim::known_bugs::{ALL, Bug, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
+use oncelog_engine::known_bugs::Bug;
+use oncelog_sim::bugs::{ALL, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{Verdict, run_in};
 use oncelog_sim::sweep::{self, Selection};

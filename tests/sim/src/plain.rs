@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::{Offset, PartitionId, Producer, Refusal, TopicId};
+
 use crate::dice::Dice;
 use crate::edge::{ClientId, ClientReply, Request};
-use crate::engine::{Offset, PartitionId, Producer, Refusal, TopicId};
 use crate::history::{Batch, Origin};
 use crate::process::Context;
 

@@ -19,15 +19,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
+use oncelog_engine::Outcome;
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_store::faults::{Change, Operation};
+use oncelog_store::journal::FILES;
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+
 use crate::cluster::{Cluster, Rates};
-use crate::engine::Outcome;
-use crate::runtime::harness::build::HarnessOptions;
 use crate::seeds::violation_of;
 use crate::sizes::small_disk;
 use crate::sizes::small_options;
-use crate::store::faults::{Change, Operation};
-use crate::store::journal::FILES;
-use crate::store::mem_disk::{MemDisk, PowerCut};
 pub(crate) use play::is_retriable;
 use play::{Order, Play};
 use script::Scenario;

@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
+
 use crate::dice::Dice;
 use crate::edge::{ClientId, ClientReply, Edge, Request};
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
 use crate::history::{Attempt, Batch, History, Origin};
 use crate::swarm::Swarm;
 

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::{Offset, Outcome, PartitionId};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::ReadBatch;
+use oncelog_runtime::partition::published::{Availability, Published};
+use oncelog_store::error::is_failed_read;
+
 use crate::edge::number_in;
-use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{History, Origin};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::ReadBatch;
-use crate::runtime::partition::published::{Availability, Published};
-use crate::store::error::is_failed_read;
 
 /// The immutable content at an offset. A marker that recovery rewrites differs only in which startup it names.
 #[derive(Debug, Clone, PartialEq, Eq)]

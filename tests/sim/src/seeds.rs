@@ -3,7 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
-use crate::known_bugs::{Bug, put_in};
+use oncelog_engine::known_bugs::{Bug, put_in};
+
 use crate::run::{Mode, RestoreTotals, Run};
 
 /// Regression seeds, each with the bug that it found.

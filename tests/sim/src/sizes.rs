@@ -1,12 +1,11 @@
 //! The small sizes with which a short run crosses every limit of the broker.
 
-use crate::engine::coordinator::Portions;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::store::cluster;
-use crate::store::journal::BLOCK_BYTES;
-use crate::store::mem_disk::MemDisk;
+use oncelog_engine::coordinator::Portions;
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_store::journal::BLOCK_BYTES;
+use oncelog_store::mem_disk::MemDisk;
 
-pub const STORE: crate::store::Sizes = crate::store::Sizes {
+pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     new_half_bytes: 6 * BLOCK_BYTES,
     entry_bytes: 600,
     settle_bytes: 48 << 10,
@@ -17,7 +16,7 @@ pub const STORE: crate::store::Sizes = crate::store::Sizes {
     threads: 1,
 };
 
-pub const CLUSTER: cluster::Sizes = cluster::Sizes {
+pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
     group_bytes: 2_000,
     slowest_bytes_per_ms: 16,
     part_bytes: 300,

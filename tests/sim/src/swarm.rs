@@ -1,10 +1,11 @@
 //! The parameters of a run. Each run enables only some faults and client behaviors (swarm testing), because a fault
 //! that is always on hides the bugs that occur only without it.
 
-use crate::config::Durability;
+use oncelog_config::Durability;
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_runtime::harness::build::HarnessOptions;
+
 use crate::dice::Dice;
-use crate::engine::partition::TxnProtocol;
-use crate::runtime::harness::build::HarnessOptions;
 use crate::sizes::small_options;
 
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.

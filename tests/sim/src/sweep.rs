@@ -13,9 +13,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::known_bugs::{Bug, put_in};
+use oncelog_engine::known_bugs::{Bug, put_in};
+use oncelog_store::faults::Change;
+
 use crate::points::said;
-use crate::store::faults::Change;
 use client::Client;
 use fault::Fault;
 use scripts::SCRIPTS;

@@ -15,8 +15,8 @@ use std::sync::OnceLock;
 use parking_lot::Mutex;
 use rusqlite::ffi;
 
-use crate::store::disk::{Disk, File};
-use crate::store::mem_disk::MemDisk;
+use oncelog_store::disk::{Disk, File};
+use oncelog_store::mem_disk::MemDisk;
 
 /// Disks by the name they are mounted under.
 static DISKS: Mutex<BTreeMap<String, MemDisk>> = Mutex::new(BTreeMap::new());

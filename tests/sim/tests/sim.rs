@@ -13,9 +13,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use oncelog_engine::known_bugs::Bug;
+use oncelog_sim::bugs::{ALL, OF_FAILURES, OF_GROUPS};
 use oncelog_sim::compaction;
 use oncelog_sim::damage;
-use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES, OF_GROUPS};
 use oncelog_sim::points;
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{KEPT, Verdict, run, violation_of};

@@ -3,15 +3,16 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use tempfile::TempDir;
 
+use oncelog_clock::Clock;
+use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
+use oncelog_cluster::{Checkpoint, Claimed, Follower, RestoreRequest, Writer, export, leave, restore};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_server::BackEnds;
+use oncelog_store::StoreError;
+use oncelog_store::mem_disk::MemDisk;
+
 use super::*;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::engine::Now;
-use crate::server::BackEnds;
-use crate::store::StoreError;
-use crate::store::cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
-use crate::store::cluster::{Checkpoint, Claimed, Follower, RestoreRequest, Writer, export, leave, restore};
-use crate::store::mem_disk::MemDisk;
 
 type OnPause = Box<dyn FnMut(i64) + Send>;
 

@@ -9,9 +9,10 @@ use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use oncelog_config::HostPort;
+use oncelog_engine::SortedMap;
+
 use super::checker::{PARTS, Series};
-use crate::config::HostPort;
-use crate::engine::SortedMap;
 
 /// All commits that one cluster has acknowledged. The field names are the format of the state file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{SortedMap, SortedSet};
+use oncelog_engine::{SortedMap, SortedSet};
 
 /// Each transaction writes one record to each of this many partitions.
 pub(super) const PARTS: usize = 3;

@@ -17,10 +17,11 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
+use oncelog_client::Bootstrap;
+
 use super::Demo;
 use super::workload::every;
 use super::{DemoError, REPORT_INTERVAL};
-use crate::client::Bootstrap;
 use acks::StateFile;
 use checker::Findings;
 use shared::SharedState;

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_engine::SortedMap;
+
 use super::checker::{Checker, Findings, PARTS, TxnTag};
 use super::shared::SharedState;
-use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
-use crate::engine::SortedMap;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The maximum time without progress. The transactions of dead writers time out well before that.

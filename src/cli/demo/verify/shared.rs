@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use oncelog_client::{Bootstrap, ClientError, Cluster, PartitionName};
+use oncelog_engine::SortedMap;
+
 use super::acks::Acks;
 use super::checker::{PARTS, Series};
-use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
-use crate::engine::SortedMap;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const TOPIC: &str = "demo-verify";

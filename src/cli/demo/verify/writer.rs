@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use oncelog_client::{ClientError, Producer};
+
 use super::checker::{PARTS, TxnTag};
 use super::shared::SharedState;
 use crate::cli::demo::workload::every;
-use crate::client::{ClientError, Producer};
 
 /// The interval between two transactions.
 const PERIOD: Duration = Duration::from_millis(50);

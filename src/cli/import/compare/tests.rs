@@ -1,10 +1,11 @@
+use oncelog_engine::batch::build::{self, Record};
+use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::batch::patch;
+use oncelog_engine::batch::remains::gap;
+use oncelog_engine::{Outcome, Producer};
+
 use super::Difference::{In, OnlyIn};
 use super::*;
-use crate::engine::batch::build::{self, Record};
-use crate::engine::batch::marker::{self, Marker};
-use crate::engine::batch::patch;
-use crate::engine::batch::remains::gap;
-use crate::engine::{Outcome, Producer};
 
 const END: Offset = 10;
 

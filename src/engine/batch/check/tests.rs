@@ -1,7 +1,7 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::engine::batch::samples::{self, Entry};
+use crate::batch::samples::{self, Entry};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::batch::samples::{self, Entry};
+use crate::batch::samples::{self, Entry};
 
 const KEY: &[u8] = b"trace";
 const WIDE: Search = Search { plain_bytes: 1 << 20, decompressed_bytes: 1 << 20, values: 8, value_bytes: 8 };

@@ -1,6 +1,6 @@
 use super::*;
-use crate::engine::batch::check::{Keys, Rules, TimestampType, check};
-use crate::engine::batch::samples::{self, Entry};
+use crate::batch::check::{Keys, Rules, TimestampType, check};
+use crate::batch::samples::{self, Entry};
 
 const ALL: [CompressionType; 8] = [
     CompressionType::Uncompressed,

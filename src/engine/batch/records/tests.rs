@@ -1,8 +1,8 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::engine::batch::samples::{self, Entry};
-use crate::engine::batch::{patch, stamp_log_append_time};
+use crate::batch::samples::{self, Entry};
+use crate::batch::{patch, stamp_log_append_time};
 
 fn sample() -> Vec<Entry> {
     (0..500)

@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::catalog::tests::{defaults, topic};
+use crate::catalog::tests::{defaults, topic};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

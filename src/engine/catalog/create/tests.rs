@@ -1,6 +1,6 @@
 use super::*;
-use crate::engine::catalog::GrowTopic;
-use crate::engine::catalog::tests::{defaults, topic};
+use crate::catalog::GrowTopic;
+use crate::catalog::tests::{defaults, topic};
 
 fn spec(name: &str) -> CreateTopic {
     CreateTopic::by_defaults(name)
@@ -257,7 +257,7 @@ fn deleting_follows_m_232() {
     let catalog = held();
     let by_name = |name: &str| catalog.check_delete(name).map(|t| t.name.to_string()).map_err(|r| r.refusal);
     let by_id = |n: u8| {
-        let id = crate::engine::TopicId([n; 16]);
+        let id = crate::TopicId([n; 16]);
         catalog.check_delete_by_id(id).map(|t| t.name.to_string()).map_err(|r| r.refusal)
     };
     assert_eq!(by_name("a.b"), Ok("a.b".to_owned()), "M-232");

@@ -1,6 +1,6 @@
 use super::*;
-use crate::engine::catalog::tests::{defaults, topic};
-use crate::engine::catalog::{BrokerLevels, TopicSettings};
+use crate::catalog::tests::{defaults, topic};
+use crate::catalog::{BrokerLevels, TopicSettings};
 
 fn given(configs: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
     configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect()

@@ -1,8 +1,8 @@
 use super::*;
-use crate::engine::SortedMap;
-use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::tests::{defaults, topic};
-use crate::engine::catalog::{BrokerLevels, Topic};
+use crate::SortedMap;
+use crate::catalog::settings::excerpt;
+use crate::catalog::tests::{defaults, topic};
+use crate::catalog::{BrokerLevels, Topic};
 
 fn held() -> Catalog {
     let given = [("cleanup.policy", " compact, delete "), ("preallocate", "TRUE"), ("min.cleanable.dirty.ratio", "1")];

@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::catalog::keys::KEYS;
+use crate::catalog::keys::KEYS;
 
 fn given(pairs: &[(&str, &str)]) -> Result<TopicSettings, CatalogError> {
     given_over(pairs, &BrokerLevels::default())

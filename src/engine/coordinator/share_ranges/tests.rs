@@ -1,13 +1,12 @@
 use super::*;
-use crate::config::Config;
-use crate::engine::catalog::{TopicPlan, TopicSettings};
-use crate::engine::coordinator::share_fetches::{SessionRequest, ShareEffects, ShareTurn};
-use crate::engine::group::share::{Allowance, Offer, SessionEpoch};
-use crate::engine::{Now, PartitionId, TopicId};
+use crate::catalog::{TopicPlan, TopicSettings};
+use crate::coordinator::share_fetches::{SessionRequest, ShareEffects, ShareTurn};
+use crate::group::share::{Allowance, Offer, SessionEpoch};
+use crate::{Now, PartitionId, TopicId};
 
 /// Acquires up to 2,000 records in each partition, with a marker after each, and returns how many each partition gave.
 fn acquire(state: &mut CoordinatorState, group: &str, parts: &[PartitionId]) -> Vec<usize> {
-    let (broker, now) = (Config::builtin().groups.config(), Now { mono_ms: 0, wall_ms: 0 });
+    let (broker, now) = (crate::coordinator::tests::settings(), Now { mono_ms: 0, wall_ms: 0 });
     let mut turn = ShareTurn { broker: &broker, now, effects: ShareEffects::default() };
     state.set_start_offsets(&group.into(), &parts.iter().map(|part| (*part, 0)).collect::<Vec<_>>(), now).unwrap();
     let (key, added) = ((group.into(), "m".into()), parts.to_vec());

@@ -1,11 +1,11 @@
 //! Changes of ACLs and credentials, and the coordinator's limits within one turn.
 
 use super::*;
-use crate::engine::Refusal::{self, DuplicateResource, PolicyViolation, ResourceNotFound, UnacceptableCredential};
-use crate::engine::access::ScramMechanism::{self, Sha256, Sha512};
-use crate::engine::access::tests::{acl, credential};
-use crate::engine::access::{AclFilter, CredentialChange, SaltSecret};
-use crate::engine::coordinator::access::select_acls;
+use crate::Refusal::{self, DuplicateResource, PolicyViolation, ResourceNotFound, UnacceptableCredential};
+use crate::access::ScramMechanism::{self, Sha256, Sha512};
+use crate::access::samples::{acl, credential};
+use crate::access::{AclFilter, CredentialChange, SaltSecret};
+use crate::coordinator::access::select_acls;
 
 /// Each change has the iterations of its new credential, or `None` for a deletion.
 fn alter(

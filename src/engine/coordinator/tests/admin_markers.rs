@@ -1,10 +1,10 @@
 //! WriteTxnMarkers from an admin tool (T-840, T-846 R).
 
 use super::*;
-use crate::engine::Refusal;
-use crate::engine::coordinator::admin_markers::AdminMarkerAction;
-use crate::engine::partition::{AdminMarker, TxnProtocol};
-use crate::engine::txn::end::after_failure;
+use crate::Refusal;
+use crate::coordinator::admin_markers::AdminMarkerAction;
+use crate::partition::{AdminMarker, TxnProtocol};
+use crate::txn::end::after_failure;
 
 fn check(bench: &Bench, producer: Producer, outcome: Outcome, part: PartitionId) -> Result<AdminMarkerAction, Refusal> {
     let marker = AdminMarker { producer, outcome, coordinator_epoch: 0, protocol: TxnProtocol::Classic };

@@ -1,7 +1,7 @@
 //! Tracking of the client that uses a transactional id.
 
 use super::*;
-use crate::engine::coordinator::clients::{ClientRowState, TxnClient};
+use crate::coordinator::clients::{ClientRowState, TxnClient};
 
 fn client(name: &str, port: u16) -> Arc<TxnClient> {
     Arc::new(TxnClient::new(Some(name), format!("10.0.0.1:{port}")))

@@ -1,9 +1,9 @@
 //! Deletion of groups and offsets, including offsets that transactions have staged.
 
 use super::*;
-use crate::engine::coordinator::rows::RowKey;
-use crate::engine::group::{JoinRequest, JoinVersion, SyncRequest};
-use crate::engine::{MemberId, Refusal, ReplyTo};
+use crate::coordinator::rows::RowKey;
+use crate::group::{JoinRequest, JoinVersion, SyncRequest};
+use crate::{MemberId, Refusal, ReplyTo};
 
 /// Consumer metadata of version 0 that names one topic.
 fn reads(topic: &str) -> Vec<u8> {

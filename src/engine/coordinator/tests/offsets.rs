@@ -1,9 +1,9 @@
 //! Staging, visibility, deletion and expiry of offsets.
 
 use super::*;
-use crate::engine::Refusal;
-use crate::engine::coordinator::rows::{RowKey, RowValue};
-use crate::engine::txn::end::Resolution;
+use crate::Refusal;
+use crate::coordinator::rows::{RowKey, RowValue};
+use crate::txn::end::Resolution;
 
 #[test]
 fn staged_offsets_become_visible_with_the_markers() {

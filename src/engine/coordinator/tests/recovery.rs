@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::engine::coordinator::offsets::StoredOffset;
-use crate::engine::coordinator::recover::Reconciled;
-use crate::engine::coordinator::rows::RowKey;
-use crate::engine::txn::end::{PendingMarker, PendingMarkers};
-use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
+use crate::coordinator::offsets::StoredOffset;
+use crate::coordinator::recover::Reconciled;
+use crate::coordinator::rows::RowKey;
+use crate::txn::end::{PendingMarker, PendingMarkers};
+use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
 
 fn txn(id: i64, epoch: i16, state: TxnState) -> Txn {
     let producer = Producer { id, epoch };

@@ -1,8 +1,8 @@
 //! A reset removes the data but keeps the id counters.
 
 use super::*;
-use crate::engine::coordinator::rows::RowKey;
-use crate::engine::partition::TxnProtocol;
+use crate::coordinator::rows::RowKey;
+use crate::partition::TxnProtocol;
 
 #[test]
 fn a_reset_leaves_idle_owners_and_nothing_else() {
@@ -42,5 +42,5 @@ fn a_reset_leaves_idle_owners_and_nothing_else() {
     assert!(bench.topic("t", 1)[0] > Q, "nor a partition's");
     let claimed = TxnClaim { id: &"open".into(), producer: open };
     let refused = bench.coordinator.check_end(claimed, Outcome::Commit, TxnProtocol::Classic);
-    assert_eq!(refused, Err(crate::engine::Refusal::InvalidProducerIdMapping));
+    assert_eq!(refused, Err(crate::Refusal::InvalidProducerIdMapping));
 }

@@ -6,9 +6,9 @@ use super::super::recover::LoadedRows;
 use super::super::rows::{PartitionRow, RowKey};
 use super::super::share_fetches::{Begun, SessionRequest, ShareEffects, ShareTurn};
 use super::super::{CoordinatorLimits, CoordinatorState};
-use crate::engine::group::share::{AckBatch, Allowance, Offer, SessionEpoch, WindowRow};
-use crate::engine::group::{GroupConfig, GroupRow, RowState};
-use crate::engine::{GroupId, Now, PartitionId, Refusal, TopicId};
+use crate::group::share::{AckBatch, Allowance, Offer, SessionEpoch, WindowRow};
+use crate::group::{GroupConfig, GroupRow, RowState};
+use crate::{GroupId, Now, PartitionId, Refusal, TopicId};
 
 pub(super) const BROKER: GroupConfig = GroupConfig {
     min_session_timeout_ms: 0,
@@ -17,7 +17,7 @@ pub(super) const BROKER: GroupConfig = GroupConfig {
     max_size: 1,
     consumer_session_timeout_ms: 45_000,
     consumer_heartbeat_interval_ms: 5_000,
-    tuning: crate::engine::group::GroupTuning::DEFAULT,
+    tuning: crate::group::GroupTuning::DEFAULT,
 };
 const PART: PartitionId = PartitionId(1);
 

@@ -1,11 +1,11 @@
 //! Producer ids, decisions, pending markers and transaction listings.
 
 use super::*;
-use crate::engine::Refusal;
-use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
-use crate::engine::coordinator::rows::{RowKey, RowValue};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::txn::end::Resolution;
+use crate::Refusal;
+use crate::coordinator::describe::{KafkaTxnState, TxnFilter};
+use crate::coordinator::rows::{RowKey, RowValue};
+use crate::partition::TxnProtocol;
+use crate::txn::end::Resolution;
 
 #[test]
 fn producer_ids_are_reserved_on_disk_before_they_are_handed_out() {
@@ -313,8 +313,8 @@ fn find_filters_and_lists_the_oldest_first() {
 /// T-257, T-259.
 #[test]
 fn an_end_at_the_last_epoch_allocates_a_producer_id() {
-    use crate::engine::txn::end::EndCheck;
-    use crate::engine::txn::{Addition, LAST_EPOCH, Txn};
+    use crate::txn::end::EndCheck;
+    use crate::txn::{Addition, LAST_EPOCH, Txn};
     let (mut bench, id, protocol) = (Bench::new(), "a".into(), TxnProtocol::EpochPerTransaction);
     let last = Producer { epoch: LAST_EPOCH, ..bench.init("a") };
     let state = &mut bench.coordinator;

@@ -1,20 +1,15 @@
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 
 use super::*;
-use crate::engine::access::Principal;
-use crate::engine::fetch::FetchPosition;
-use crate::engine::fetch::session::PartitionFetch;
+use crate::access::Principal;
+use crate::fetch::FetchPosition;
+use crate::fetch::session::PartitionFetch;
 
 fn session(partitions: i32) -> SessionPartitions {
     let position = FetchPosition { offset: 0, leader_epoch: -1, last_epoch: -1 };
     SessionPartitions::of(
         (0..partitions)
-            .map(|index| PartitionFetch {
-                topic: crate::engine::TopicKey::Name("t".into()),
-                index,
-                position,
-                max_bytes: 1,
-            })
+            .map(|index| PartitionFetch { topic: crate::TopicKey::Name("t".into()), index, position, max_bytes: 1 })
             .collect(),
     )
 }

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use super::member::{ConsumerMember, Subscribed};
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::{PartitionId, SortedMap, SortedSet};
+use crate::catalog::{Catalog, Topic};
+use crate::{PartitionId, SortedMap, SortedSet};
 
 /// How many subscriptions `uniform` examines while it looks for partitions to move. It bounds the time that the
 /// coordinator spends on thousands of different subscriptions. The assignment is complete even if it runs out.

@@ -11,13 +11,13 @@ use super::embedded::{self, EmbeddedSubscription};
 use super::liveness::{Owed, after};
 use super::member::{ConsumerMember, MemberProtocol, Subscribed, by_topic};
 use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
-use crate::engine::catalog::Catalog;
-use crate::engine::group::join::check_session;
-use crate::engine::group::{
+use crate::catalog::Catalog;
+use crate::group::join::check_session;
+use crate::group::{
     CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
     SyncReply, SyncRequest,
 };
-use crate::engine::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo, SortedMap, SortedSet};
+use crate::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo, SortedMap, SortedSet};
 
 impl ConsumerGroup {
     /// Handles JoinGroup. The member is never the leader, so it goes on to SyncGroup at once.

@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use super::member::{ConsumerMember, by_topic};
 use super::{Assignor, ConsumerGroup, ConsumerPolicy, TopicParts};
-use crate::engine::catalog::Catalog;
-use crate::engine::group::describe::are_frequent;
-use crate::engine::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
-use crate::engine::{InstanceId, MemberId, Now, TopicName};
+use crate::catalog::Catalog;
+use crate::group::describe::are_frequent;
+use crate::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
+use crate::{InstanceId, MemberId, Now, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerDescription {

@@ -4,9 +4,9 @@
 use bytes::Bytes;
 
 use super::{MAX_NAMES, TopicParts};
-use crate::engine::catalog::Catalog;
-use crate::engine::fields::Reader;
-use crate::engine::{PartitionId, SortedSet, TopicName};
+use crate::catalog::Catalog;
+use crate::fields::Reader;
+use crate::{PartitionId, SortedSet, TopicName};
 
 /// The newest version of both formats.
 const NEWEST: i16 = 3;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
 use super::{Assignor, ConsumerGroup, ConsumerPolicy, ConsumerStep, Draft, MAX_NAMES, StepContext, TopicParts};
-use crate::engine::catalog::Catalog;
-use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
-use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
+use crate::catalog::Catalog;
+use crate::group::{AnyGroup, DepartureReason, GroupConfig};
+use crate::{InstanceId, MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
 
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;

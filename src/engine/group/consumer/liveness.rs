@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use super::member::ConsumerMember;
 use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
-use crate::engine::group::{Deadlines, Departure, DepartureReason};
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{MemberId, Now};
+use crate::group::{Deadlines, Departure, DepartureReason};
+use crate::shared_map::SharedMap;
+use crate::{MemberId, Now};
 
 /// What is known of a member only in memory. Times are monotonic milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

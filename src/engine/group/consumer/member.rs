@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::Assignor;
-use crate::engine::catalog::Catalog;
-use crate::engine::group::Member;
-use crate::engine::group::roster::{member_bytes, names_bytes};
-use crate::engine::{InstanceId, MemberId, PartitionId, SortedMap, SortedSet, TopicId, TopicName};
+use crate::catalog::Catalog;
+use crate::group::Member;
+use crate::group::roster::{member_bytes, names_bytes};
+use crate::{InstanceId, MemberId, PartitionId, SortedMap, SortedSet, TopicId, TopicName};
 
 /// The epoch of a static member that has left and is expected back (G-535).
 pub(super) const AWAY: i32 = -2;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::liveness::Presence;
 use super::member::{ConsumerMember, MemberProtocol, Subscribed};
 use super::{ConsumerGroup, ConsumerPolicy, Draft, HeartbeatError, Migration, StepContext, embedded};
-use crate::engine::group::roster::Members;
-use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
-use crate::engine::{Now, PartitionId, Refusal, SortedSet};
+use crate::group::roster::Members;
+use crate::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
+use crate::{Now, PartitionId, Refusal, SortedSet};
 
 impl<'a> Draft<'a> {
     /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.

@@ -33,9 +33,9 @@ mod tests;
 use std::sync::Arc;
 
 use super::{AnyGroup, Departure, GroupReply};
-use crate::engine::catalog::Catalog;
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
+use crate::catalog::Catalog;
+use crate::shared_map::SharedMap;
+use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use assignors::Assignor;
 pub use describe::{ConsumerDescription, ConsumerMemberDescription};

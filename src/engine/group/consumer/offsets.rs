@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::ConsumerGroup;
 use super::member::ConsumerMember;
-use crate::engine::group::OffsetAge;
-use crate::engine::{MemberClaim, Now, PartitionId, Refusal, SortedSet, TopicName};
+use crate::group::OffsetAge;
+use crate::{MemberClaim, Now, PartitionId, Refusal, SortedSet, TopicName};
 
 impl ConsumerGroup {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit.

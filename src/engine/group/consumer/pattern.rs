@@ -3,7 +3,7 @@
 use regex_lite::{Regex, RegexBuilder};
 
 use super::HeartbeatError;
-use crate::engine::{Refusal, TopicName};
+use crate::{Refusal, TopicName};
 
 /// Matching takes time in proportion to a name's length times the compiled size, which this limits.
 const MAX_COMPILED_BYTES: usize = 128 << 10;

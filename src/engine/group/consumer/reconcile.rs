@@ -2,8 +2,8 @@
 
 use super::member::{ConsumerMember, Held};
 use super::{Assignor, ConsumerGroup, ConsumerPolicy, Draft};
-use crate::engine::{MemberId, PartitionId, SortedSet, sort_by_key};
 use crate::known_bugs::{Bug, is_in};
+use crate::{MemberId, PartitionId, SortedSet, sort_by_key};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).

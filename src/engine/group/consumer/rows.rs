@@ -19,12 +19,12 @@ use std::sync::Arc;
 use super::liveness::Presence;
 use super::member::{ConsumerMember, Held, MemberProtocol, Subscribed};
 use super::{Assignor, ConsumerGroup};
-use crate::engine::catalog::Catalog;
-use crate::engine::fields::{Reader, Writer};
-use crate::engine::group::row::{protocols, put_protocols};
-use crate::engine::group::{GroupRow, RowState};
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
+use crate::catalog::Catalog;
+use crate::fields::{Reader, Writer};
+use crate::group::row::{protocols, put_protocols};
+use crate::group::{GroupRow, RowState};
+use crate::shared_map::SharedMap;
+use crate::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 0;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::engine::{Offset, Refusal};
+use crate::{Offset, Refusal};
 
 /// What a member says about a record that it holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

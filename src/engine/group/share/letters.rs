@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Cause, DeadRun};
-use crate::engine::batch::HEADER_BYTES;
-use crate::engine::batch::build::Record;
-use crate::engine::batch::check::Keys;
-use crate::engine::batch::contents::{Contents, StoredRecord};
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::log::epochs::topic_id_text;
-use crate::engine::{GroupId, Offset, TopicId, TopicName};
+use crate::batch::HEADER_BYTES;
+use crate::batch::build::Record;
+use crate::batch::check::Keys;
+use crate::batch::contents::{Contents, StoredRecord};
+use crate::catalog::{Catalog, Topic};
+use crate::log::epochs::topic_id_text;
+use crate::{GroupId, Offset, TopicId, TopicName};
 
 /// The group config that names the topic.
 pub const TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";

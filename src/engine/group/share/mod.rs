@@ -23,9 +23,9 @@ use bytes::Bytes;
 use super::consumer::{HeartbeatError, HeartbeatReply, MAX_NAMES, TopicParts};
 use super::roster::{member_bytes, names_bytes};
 use super::{Deadlines, Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
-use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::shared_map::SharedMap;
-use crate::engine::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
+use crate::catalog::{Catalog, Topic};
+use crate::shared_map::SharedMap;
+use crate::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::Acquired;
-use crate::engine::batch::thin::each_record;
-use crate::engine::batch::{Header, RecordsError};
-use crate::engine::{Offset, SortedSet};
+use crate::batch::thin::each_record;
+use crate::batch::{Header, RecordsError};
 use crate::known_bugs::{Bug, is_in};
+use crate::{Offset, SortedSet};
 
 /// No group may lock more records than this, so further ranges would be of no use.
 const MAX_RANGES: usize = 10_000;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::Position;
-use crate::engine::group::GroupSettings;
-use crate::engine::{GroupId, MemberId, PartitionId, ReplyTo};
+use crate::group::GroupSettings;
+use crate::{GroupId, MemberId, PartitionId, ReplyTo};
 
 pub type SessionKey = (GroupId, MemberId);
 

@@ -5,10 +5,10 @@ use std::ops::Range;
 use proptest::prelude::*;
 
 use super::*;
-use crate::engine::catalog::TopicSettings;
-use crate::engine::group::{GroupConfig, GroupOverrides};
-use crate::engine::{Offset, SortedMap};
-use crate::engine::{PartitionId, TopicId};
+use crate::catalog::TopicSettings;
+use crate::group::{GroupConfig, GroupOverrides};
+use crate::{Offset, SortedMap};
+use crate::{PartitionId, TopicId};
 
 const BROKER: GroupConfig = GroupConfig {
     min_session_timeout_ms: 0,
@@ -17,7 +17,7 @@ const BROKER: GroupConfig = GroupConfig {
     max_size: 2,
     consumer_session_timeout_ms: 45_000,
     consumer_heartbeat_interval_ms: 5_000,
-    tuning: crate::engine::group::GroupTuning::DEFAULT,
+    tuning: crate::group::GroupTuning::DEFAULT,
 };
 
 const ACCEPT: u8 = 1;
@@ -266,8 +266,8 @@ fn members_are_told_all_partitions_once_for_each_change() {
 
 #[test]
 fn configs_are_validated_and_take_effect() {
-    use crate::engine::catalog::{AlterOp, Alteration};
-    use crate::engine::group::OffsetReset::ByDuration;
+    use crate::catalog::{AlterOp, Alteration};
+    use crate::group::OffsetReset::ByDuration;
     let all = GroupSettings::defaults(&BROKER);
     for (key, value, expected) in [
         (

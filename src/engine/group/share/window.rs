@@ -15,9 +15,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{AckBatch, Offer, Verdict};
-use crate::engine::group::GroupSettings;
-use crate::engine::{MemberId, Now, Offset, Refusal, SortedMap};
+use crate::group::GroupSettings;
 use crate::known_bugs::{Bug, is_in};
+use crate::{MemberId, Now, Offset, Refusal, SortedMap};
 
 pub use dead::{Cause, DeadRun, Fate, GivenUp, Shipment};
 pub use view::{Lock, WindowView};

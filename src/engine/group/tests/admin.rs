@@ -1,6 +1,6 @@
 use super::*;
-use crate::engine::TopicName;
-use crate::engine::group::AnyGroup;
+use crate::TopicName;
+use crate::group::AnyGroup;
 
 const RETENTION_MS: i64 = 1_000_000;
 

@@ -15,7 +15,7 @@ mod table;
 use bytes::Bytes;
 
 use super::*;
-use crate::engine::{MemberClaim, SortedMap, SortedSet};
+use crate::{MemberClaim, SortedMap, SortedSet};
 
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
@@ -28,7 +28,7 @@ fn settings() -> GroupConfig {
         consumer_session_timeout_ms: 45_000,
         consumer_heartbeat_interval_ms: 5_000,
         max_size: 100,
-        tuning: crate::engine::group::GroupTuning::DEFAULT,
+        tuning: crate::group::GroupTuning::DEFAULT,
     }
 }
 

@@ -1,7 +1,7 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::engine::catalog::{BrokerLevels, TopicSettings};
+use crate::catalog::{BrokerLevels, TopicSettings};
 
 /// Each segment has ten offsets and is given as (bytes, largest timestamp). The current time is 1,000.
 fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i64)], limit: Offset, expected: usize) {

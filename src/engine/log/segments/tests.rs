@@ -132,7 +132,7 @@ fn partitions_differ_in_the_age_of_segments() {
         let ages =
             (0..100).map(|part| jittered_segment_ms(segment_ms, jitter_ms, PartitionId(part))).collect::<Vec<_>>();
         assert!(ages.iter().all(|age| (least..=segment_ms).contains(age)), "{segment_ms} {jitter_ms}: {ages:?}");
-        let distinct = ages.iter().collect::<crate::engine::SortedSet<_>>().len();
+        let distinct = ages.iter().collect::<crate::SortedSet<_>>().len();
         assert_eq!(distinct > 1, jitter_ms.min(segment_ms) > 1, "{segment_ms} {jitter_ms}");
     }
 }

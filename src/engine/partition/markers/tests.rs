@@ -1,7 +1,7 @@
 use super::*;
-use crate::engine::batch::Header;
-use crate::engine::partition::tests::{Sent, give, header, now};
-use crate::engine::{Epoch, TransactionalId};
+use crate::batch::Header;
+use crate::partition::tests::{Sent, give, header, now};
+use crate::{Epoch, TransactionalId};
 
 const P: i64 = 1000;
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::partition::tests::now;
+use crate::partition::tests::now;
 
 fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();

@@ -1,10 +1,10 @@
-use crate::engine::batch::marker::Marker;
-use crate::engine::batch::samples;
-use crate::engine::batch::{Header, marker};
-use crate::engine::partition::TxnProtocol;
-use crate::engine::partition::tests::{Expected, Sent, answer, header, now};
-use crate::engine::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction, Partition};
-use crate::engine::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
+use crate::batch::marker::Marker;
+use crate::batch::samples;
+use crate::batch::{Header, marker};
+use crate::partition::TxnProtocol;
+use crate::partition::tests::{Expected, Sent, answer, header, now};
+use crate::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction, Partition};
+use crate::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
 use proptest::prelude::*;
 
 /// Each entry has a batch's header, the marker's bytes if it is one, and when it arrived.

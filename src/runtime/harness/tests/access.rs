@@ -1,14 +1,15 @@
 //! When a change of ACLs is published and acknowledged, and how a crash or a full disk affects it.
 
-use crate::engine::Refusal;
-use crate::engine::access::tests::acl;
-use crate::runtime::access::AccessChange;
-use crate::runtime::coordinator::FlushLevel;
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::{Command, CoordinatorMessage};
-use crate::store::mem_disk::PowerCut;
+use oncelog_engine::Refusal;
+use oncelog_engine::access::samples::acl;
+use oncelog_store::mem_disk::PowerCut;
+
+use crate::access::AccessChange;
+use crate::coordinator::FlushLevel;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::store::DbMode;
+use crate::messages::{Command, CoordinatorMessage};
 
 fn create(topics: &[&str]) -> Command {
     let acls = topics.iter().map(|topic| acl(&format!("deny a Read topic {topic}"))).collect();

@@ -1,19 +1,20 @@
 //! Aborts by WriteTxnMarkers and by operators. Afterwards the logs must always agree with the coordinator.
 
+use oncelog_config::Durability;
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, TxnProtocol};
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::PowerCut;
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::config::Durability;
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::partition::{AdminMarker, Grant, MarkerRequest, TxnProtocol};
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage};
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::invariants::{all_idle, nothing_hangs};
+use crate::harness::store::DbMode;
+use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage};
 
 impl Harness {
     fn send_tool_abort(&mut self, producer: Producer, parts: &[PartitionId]) -> Vec<ReplyTo> {
@@ -113,7 +114,7 @@ fn many_partitions_of_one_request_are_judged_on_one_state() {
 /// must show the transaction or neither, and every reply must have been true.
 #[test]
 fn an_abort_by_a_tool_never_breaks_atomicity() {
-    let mut met = crate::engine::SortedSet::new();
+    let mut met = oncelog_engine::SortedSet::new();
     for journal_bytes in JOURNALS {
         for (before, after) in (0..18).flat_map(|before| [1, 2, 3, 5, 8, 13, 99].map(|after| (before, after))) {
             for cut in

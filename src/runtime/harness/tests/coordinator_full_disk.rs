@@ -1,13 +1,14 @@
 //! The coordinator's store on a full disk: nothing changes, clients get retriable errors, and nothing spins.
 
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Outcome, Refusal};
+
 use super::ordering::ready;
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Outcome, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::Reply;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::store::DbMode;
+use crate::messages::Reply;
 
 #[test]
 fn a_full_disk_refuses_every_request_without_side_effects() {

@@ -3,17 +3,18 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::fetch::Isolation::{ReadCommitted, ReadUncommitted};
+use oncelog_engine::{Offset, Outcome, PartitionId, Refusal};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{LogReader, ReadMode};
+
 use super::ordering::ready;
 use super::retention::small;
-use crate::engine::batch::Header;
-use crate::engine::fetch::Isolation::{ReadCommitted, ReadUncommitted};
-use crate::engine::{Offset, Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::partition::published::Availability;
-use crate::runtime::readable::{Readable, bounds, bounds_at, whole_bounds};
-use crate::store::disk::Disk;
-use crate::store::log::{LogReader, ReadMode};
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::partition::published::Availability;
+use crate::readable::{Readable, bounds, bounds_at, whole_bounds};
 
 impl Harness {
     fn log_of(&self, part: PartitionId) -> PathBuf {
@@ -126,7 +127,7 @@ fn a_damage_at_the_first_byte_leaves_nothing_to_read() {
 
 #[test]
 fn damage_found_while_serving_hides_only_later_records() {
-    use crate::store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p, _) = filled();
     assert_eq!(harness.high_watermark(p), 9);
     harness.flip(p, 7);
@@ -165,7 +166,7 @@ pub(super) fn aborting() -> (Harness, PartitionId) {
 
 #[test]
 fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
-    use crate::store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p) = aborting();
     harness.disk.faults().add(Rule::always(Operation::Create, ".snapshot", DiskFault::NoSpace));
     harness.close(p);
@@ -190,7 +191,7 @@ fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
 
 #[test]
 fn a_read_during_a_quarantine_gets_a_retriable_error_t_513() {
-    use crate::store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p, _) = filled();
     let shared = Arc::clone(&harness.parts[&p].shared);
     let then = Readable::of(p, Arc::clone(&shared));

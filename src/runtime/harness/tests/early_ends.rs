@@ -1,11 +1,12 @@
 //! When an EndTxn is sealed and decided in one turn, and what its seals must not overtake.
 
+use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
+
 use super::ordering::ready;
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::Reply;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::store::DbMode;
+use crate::messages::Reply;
 
 /// What happens before the EndTxn of `a`, given the partition and the producers of `a` and `b`.
 type Before = fn(&mut Harness, PartitionId, Producer, Producer);

@@ -1,17 +1,18 @@
 //! Failed writes, failed flushes and damaged partitions.
 
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::{Outcome, PartitionId, Refusal};
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::PowerCut;
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::{Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::id;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::published::Availability;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::id;
+use crate::harness::store::DbMode;
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::published::Availability;
 
 fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: DiskFault) {
     let dir = harness.log_dir(part).display().to_string();

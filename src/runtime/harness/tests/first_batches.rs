@@ -1,15 +1,16 @@
 //! A producer sends its first two batches to a partition together, and the first gets a retriable error. The second
 //! must not be stored before it (KAFKA-14920).
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::samples::header;
+use oncelog_engine::{PartitionId, Producer, Refusal, ReplyTo};
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+
 use super::ordering::ready;
-use crate::engine::batch::Header;
-use crate::engine::batch::samples::header;
-use crate::engine::{PartitionId, Producer, Refusal, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::messages::{Outgoing, PartitionMessage};
 
 const DISK_FULL: Refusal = Refusal::KafkaStorageError;
 

@@ -1,18 +1,19 @@
 //! Partitions on a full disk: markers use the reserve or stay pending, and the process keeps running.
 
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::PowerCut;
+use oncelog_store::space::{ReserveRenewal, SpaceLimits};
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::partition::published::Availability;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
-use crate::store::space::{ReserveRenewal, SpaceLimits};
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::store::DbMode;
+use crate::partition::published::Availability;
 
 /// Returns a harness with a disk reserve.
 fn with_reserve(journal_bytes: u64) -> (Harness, PartitionId, PartitionId, Producer) {
@@ -151,7 +152,7 @@ fn an_orphan_found_on_a_full_disk_is_aborted_before_the_partition_is_served() {
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = crate::runtime::harness::Db::Fake(older);
+    harness.db = crate::harness::Db::Fake(older);
     harness.fill_disk();
     harness.kill_and_restart();
     assert_eq!(harness.published(p).availability, Availability::Unloaded);
@@ -210,9 +211,7 @@ fn the_coordinator_stops_reporting_a_full_disk_when_each_step_fits_alone() {
     harness.run_until_idle();
     assert_eq!(harness.status(refused), Err(Refusal::NotCoordinator));
     assert!(harness.owner.as_ref().unwrap().disk_full_reason().is_some());
-    harness.deliver(crate::runtime::messages::Outgoing::Coordinator(
-        crate::runtime::messages::CoordinatorMessage::SpaceAvailable,
-    ));
+    harness.deliver(crate::messages::Outgoing::Coordinator(crate::messages::CoordinatorMessage::SpaceAvailable));
     harness.run_until_idle();
     assert_eq!(harness.owner.as_ref().unwrap().disk_full_reason(), None, "the disk has free space again");
 }
@@ -227,7 +226,7 @@ fn an_orphan_in_a_partition_that_opens_late_is_aborted_then() {
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = crate::runtime::harness::Db::Fake(older);
+    harness.db = crate::harness::Db::Fake(older);
     let dir = harness.log_dir(p);
     let disk = harness.disk.killed();
     // The writes that opening the partition needs fail.

@@ -2,20 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
+use oncelog_config::Durability;
+use oncelog_engine::group::{GroupReply, LeavingMember};
+use oncelog_engine::{Outcome, PartitionId, Refusal, ReplyTo, TopicId};
+use oncelog_store::Sizes;
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::journal::{FILES, is_kept_file};
+use oncelog_store::mem_disk::PowerCut;
+
 use super::ordering::{ready, to_markers};
-use crate::config::Durability;
-use crate::engine::group::{GroupReply, LeavingMember};
-use crate::engine::{Outcome, PartitionId, Refusal, ReplyTo, TopicId};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::group;
-use crate::runtime::messages::{Command, PartitionMessage};
-use crate::runtime::partition::published::Availability;
-use crate::store::Sizes;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::{FILES, is_kept_file};
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::group;
+use crate::messages::{Command, PartitionMessage};
+use crate::partition::published::Availability;
 
 /// Values of `journal_bytes`: with a journal and without.
 pub(super) const JOURNALS: [u64; 2] = [1 << 20, 0];

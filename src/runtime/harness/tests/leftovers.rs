@@ -2,22 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::clock::Clock;
-use crate::engine::batch::CodecBudget;
-use crate::engine::log::Incarnations;
-use crate::engine::log::epochs::partition_metadata;
-use crate::engine::{PartitionId, Refusal, TopicId};
-use crate::runtime::harness::build::{HarnessOptions, part_settings, source};
-use crate::runtime::harness::store::FakeDb;
-use crate::runtime::harness::{Db, Harness};
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::runtime::partition::published::Availability;
-use crate::runtime::partitions::Partitions;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::FILES;
-use crate::store::mem_disk::PowerCut;
-use crate::store::names::THIS_BOOT;
+use oncelog_clock::Clock;
+use oncelog_engine::batch::CodecBudget;
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::log::epochs::partition_metadata;
+use oncelog_engine::{PartitionId, Refusal, TopicId};
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::journal::FILES;
+use oncelog_store::mem_disk::PowerCut;
+use oncelog_store::names::THIS_BOOT;
+
+use crate::harness::build::{HarnessOptions, part_settings, source};
+use crate::harness::store::FakeDb;
+use crate::harness::{Db, Harness};
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::partition::published::Availability;
+use crate::partitions::Partitions;
 
 /// Differs from the topic ids that the harness generates.
 const AGAIN: TopicId = TopicId([9; 16]);
@@ -29,12 +30,6 @@ fn harness_with(topics: &[&str]) -> (Harness, Vec<PartitionId>) {
 }
 
 impl Harness {
-    pub(crate) fn plain(&mut self, value: &str, part: PartitionId) -> Result<i64, Refusal> {
-        let to = self.send_plain(value, part);
-        self.run_until_idle();
-        self.produced(to).map(|produced| produced.base_offset)
-    }
-
     pub(super) fn delete(&mut self, name: &str) {
         self.send_delete(name);
         self.run_until_idle();
@@ -193,7 +188,7 @@ fn rows_older_than_the_log_are_reported() {
         let older = harness.fake().after_cut(harness.fake().may_keep().1);
         harness.kill_and_restart();
         harness.fill(parts[0], records);
-        (harness.db, harness.incarnation) = (crate::runtime::harness::Db::Fake(older), -1);
+        (harness.db, harness.incarnation) = (crate::harness::Db::Fake(older), -1);
         harness.kill_and_restart();
         assert_eq!(harness.availability(parts[0]), Availability::Damaged);
         let why = harness.parts[&parts[0]].lifecycle.why_damaged().unwrap();

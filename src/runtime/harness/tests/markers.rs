@@ -1,13 +1,14 @@
 //! Markers that cannot be written are retried with backoff until the transaction completes. The decision is final.
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Outcome, PartitionId, Refusal};
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::at;
-use crate::store::faults::{DiskFault, Operation, Rule};
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::at;
 
 fn fail_writes(harness: &Harness, part: PartitionId) {
     let dir = harness.log_dir(part).display().to_string();
@@ -63,7 +64,7 @@ fn recovery_writes_the_marker_of_a_decision_after_a_power_cut() {
         harness.send_end("a", a, outcome);
         harness.run_until_idle();
         harness.write_queued();
-        harness.cut_and_restart(crate::store::mem_disk::PowerCut::LoseAll, 0);
+        harness.cut_and_restart(oncelog_store::mem_disk::PowerCut::LoseAll, 0);
         assert_eq!(harness.markers(p).len(), 1);
         assert_eq!(harness.markers(q).len(), 1);
         assert_eq!(harness.end("a", a, outcome), Ok(()), "a retry succeeds");

@@ -3,16 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::{PartitionId, TopicId};
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::journal::FILES;
+use oncelog_store::log::{condemn_dir_of, write_topic_id};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::os_disk::OsDisk;
+
 use super::journal::{JOURNALS, with};
-use crate::engine::log::segments::partition_dir;
-use crate::engine::{PartitionId, TopicId};
-use crate::runtime::harness::Harness;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::FILES;
-use crate::store::log::{condemn_dir_of, write_topic_id};
-use crate::store::mem_disk::{MemDisk, PowerCut};
-use crate::store::os_disk::OsDisk;
+use crate::harness::Harness;
 
 /// A stopped broker whose topic `journal` is where an earlier release would have it. With `has_gone_back`, a later
 /// release had moved the directories of a topic of that name that is deleted by now.

@@ -1,11 +1,12 @@
 //! The order of storing, delivering and publishing, with one test for each rule.
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
+
 use super::journal::{JOURNALS, with};
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::at;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::at;
 
 /// Returns a harness with a topic `t` of two partitions and a producer with the transactional id `a`.
 pub(super) fn ready(options: HarnessOptions) -> (Harness, PartitionId, PartitionId, Producer) {
@@ -198,15 +199,15 @@ fn offsets_of_a_commit_are_seen_when_its_markers_are_written_and_before_end_txn_
     let ended = harness.send_end("a", a, Outcome::Commit);
     to_markers(&mut harness);
     let command = |harness: &mut Harness| {
-        let to = harness.send(crate::runtime::messages::Command::FetchOffsets {
+        let to = harness.send(crate::messages::Command::FetchOffsets {
             member: None,
-            group: crate::runtime::harness::requests::group("g"),
+            group: crate::harness::requests::group("g"),
             parts: Some(vec![q]),
             require_stable: false,
         });
         harness.turn_coordinator();
         harness.write_queued();
-        let crate::runtime::messages::Reply::Offsets(offsets) = harness.take_reply(to) else { panic!("not offsets") };
+        let crate::messages::Reply::Offsets(offsets) = harness.take_reply(to) else { panic!("not offsets") };
         offsets[0].1.clone()
     };
     assert_eq!(command(&mut harness), OffsetLookup::Absent, "decided and stored, its marker is not written");
@@ -266,8 +267,8 @@ fn transactions_back_to_back_never_meet_concurrent_transactions() {
 #[test]
 fn a_topic_is_published_when_it_is_on_disk() {
     let (mut harness, _, _, _) = ready(HarnessOptions::default());
-    let spec = crate::engine::catalog::CreateTopic::by_defaults("later");
-    harness.send(crate::runtime::messages::Command::CreateTopics(vec![(spec, crate::engine::TopicId([9; 16]))]));
+    let spec = oncelog_engine::catalog::CreateTopic::by_defaults("later");
+    harness.send(crate::messages::Command::CreateTopics(vec![(spec, oncelog_engine::TopicId([9; 16]))]));
     harness.turn_coordinator();
     assert!(harness.catalog.topic("later").is_none());
     harness.write_queued();
@@ -276,11 +277,12 @@ fn a_topic_is_published_when_it_is_on_disk() {
 
 #[test]
 fn topics_of_one_turn_are_published_with_all_their_partitions() {
-    use crate::engine::catalog::CreateTopic;
-    use crate::runtime::messages::{Command, TopicKey};
+    use oncelog_engine::catalog::CreateTopic;
+
+    use crate::messages::{Command, TopicKey};
     let (mut harness, _, _, _) = ready(HarnessOptions::default());
     let make =
-        |name: &str, n| Command::CreateTopics(vec![(CreateTopic::by_defaults(name), crate::engine::TopicId([n; 16]))]);
+        |name: &str, n| Command::CreateTopics(vec![(CreateTopic::by_defaults(name), oncelog_engine::TopicId([n; 16]))]);
     let delete = |name: &str| Command::DeleteTopics(vec![TopicKey::Name(name.into())]);
     for command in [make("one", 1), make("two", 2), make("gone", 3), delete("gone"), delete("one"), make("one", 4)] {
         harness.send(command);
@@ -306,9 +308,6 @@ fn an_add_that_is_repeated_is_answered_behind_the_grant_it_repeats() {
     harness.write_queued();
     assert!(harness.has_reply(first) && harness.has_reply(again));
     assert!(
-        harness.parts[&p]
-            .mailbox
-            .iter()
-            .any(|message| matches!(message, crate::runtime::messages::PartitionMessage::Grant(_)))
+        harness.parts[&p].mailbox.iter().any(|message| matches!(message, crate::messages::PartitionMessage::Grant(_)))
     );
 }

@@ -2,21 +2,22 @@
 
 use std::path::Path;
 
+use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::log::dirs_with_records;
+use oncelog_store::mem_disk::PowerCut;
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
-use crate::runtime::damage::Damages;
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
-use crate::runtime::messages::Reply;
-use crate::runtime::partition::published::Availability;
-use crate::store::StoreError;
-use crate::store::damage_notes::ReadAt;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::log::dirs_with_records;
-use crate::store::mem_disk::PowerCut;
+use crate::damage::Damages;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::invariants::{all_idle, nothing_hangs};
+use crate::messages::Reply;
+use crate::partition::published::Availability;
 
 /// Returns a harness with a transaction of `a` that has written to both partitions.
 fn with_open_transaction(options: HarnessOptions) -> (Harness, PartitionId, PartitionId, Producer) {

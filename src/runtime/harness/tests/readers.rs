@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::{Offset, PartitionId, Refusal, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::log::{LogRead, ReadMode};
+
 use super::damaged::aborting;
 use super::retention::small;
-use crate::engine::{Offset, PartitionId, Refusal, TopicId};
-use crate::runtime::harness::Harness;
-use crate::runtime::readable::{ReadFailure, Readable};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-use crate::store::log::{LogRead, ReadMode};
+use crate::harness::Harness;
+use crate::readable::{ReadFailure, Readable};
 
 impl Harness {
     fn readable(&self, part: PartitionId) -> Readable {

@@ -1,11 +1,12 @@
 //! Recovery points keep the unverified bytes low, even with busy partitions or many of them.
 
-use crate::engine::{Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::id;
-use crate::store::Sizes;
-use crate::store::mem_disk::PowerCut;
+use oncelog_engine::{Outcome, PartitionId, Refusal};
+use oncelog_store::Sizes;
+use oncelog_store::mem_disk::PowerCut;
+
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::id;
 
 /// The value of `checkpoint_bytes`. A batch here has about eighty bytes.
 const ONE_MAY: u64 = 800;

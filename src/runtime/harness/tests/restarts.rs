@@ -1,17 +1,18 @@
 //! Recovery: pending markers are written first, open transactions are adopted or aborted, and timeouts restart.
 
+use oncelog_config::Durability;
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::group::GroupReply;
+use oncelog_engine::{MemberClaim, Outcome, Producer, Refusal};
+use oncelog_store::mem_disk::PowerCut;
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::config::Durability;
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::group::GroupReply;
-use crate::engine::{MemberClaim, Outcome, Producer, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::requests::{at, group};
-use crate::runtime::messages::{Command, CommitOffsets};
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::requests::{at, group};
+use crate::messages::{Command, CommitOffsets};
 
 #[test]
 fn pending_markers_are_written_before_clients_are_served() {
@@ -75,8 +76,8 @@ fn a_decision_whose_row_outlives_it_does_not_hold_the_next_transaction() {
     harness.stage("a", a, "g", (q, 7));
     assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
     let load = |harness: &Harness| {
-        let groups = crate::config::Config::builtin().groups.config();
-        let state = crate::engine::coordinator::CoordinatorState::load(harness.fake().load(), &groups, harness.now);
+        let groups = oncelog_config::Config::builtin().groups.config();
+        let state = oncelog_engine::coordinator::CoordinatorState::load(harness.fake().load(), &groups, harness.now);
         (state.pending_decisions().count(), state.is_completing(&"a".into()))
     };
     assert_eq!(load(&harness), (1, true));
@@ -234,8 +235,8 @@ fn an_orphan_is_closed_so_that_no_last_stable_offset_hangs_on_it() {
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = crate::runtime::harness::Db::Fake(older);
-    crate::store::this_boot::forget(&harness.disk).unwrap();
+    harness.db = crate::harness::Db::Fake(older);
+    oncelog_store::this_boot::forget(&harness.disk).unwrap();
     harness.kill_and_restart();
     assert_eq!(harness.last_stable(p), harness.high_watermark(p));
     let closed = *harness.markers(p).last().unwrap();

@@ -2,18 +2,19 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "any other reply fails the test")]
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::samples::header;
+use oncelog_engine::log::Retention;
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet};
+use oncelog_store::disk::Disk;
+use oncelog_store::mem_disk::PowerCut;
+
 use super::ordering::ready;
-use crate::engine::batch::Header;
-use crate::engine::batch::samples::header;
-use crate::engine::log::Retention;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::{HarnessOptions, log_config};
-use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
-use crate::runtime::partition::published::Availability;
-use crate::store::disk::Disk;
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::{HarnessOptions, log_config};
+use crate::messages::{Outgoing, PartitionMessage, Reply};
+use crate::partition::published::Availability;
 
 /// A producer without a transactional id.
 const PLAIN: Producer = Producer { id: 4_000, epoch: 0 };

@@ -1,12 +1,13 @@
 //! The seal round, and the events that can come between the seals and the decision.
 
+use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::{Outcome, Refusal};
+
 use super::ordering::ready;
-use crate::engine::partition::TxnProtocol;
-use crate::engine::{Outcome, Refusal};
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::invariants::nothing_hangs;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::messages::Command;
+use crate::harness::build::HarnessOptions;
+use crate::harness::invariants::nothing_hangs;
+use crate::harness::store::DbMode;
+use crate::messages::Command;
 
 #[test]
 fn a_seal_takes_effect_in_mailbox_order() {
@@ -131,7 +132,7 @@ fn a_new_producer_during_a_seal_round_wins() {
     harness.run_until_idle();
     assert_eq!(harness.producer_reply(taken), Err(Refusal::ConcurrentTransactions), "T-147");
     assert_eq!(harness.status(ended), Err(Refusal::ProducerFenced));
-    assert_eq!(harness.markers(p), [(crate::engine::Producer { epoch: 1, ..a }, Outcome::Abort, 1)]);
+    assert_eq!(harness.markers(p), [(oncelog_engine::Producer { epoch: 1, ..a }, Outcome::Abort, 1)]);
     assert_eq!(harness.init("a").epoch, 2);
 }
 
@@ -211,13 +212,13 @@ fn a_transaction_of_offsets_alone_needs_no_seal_and_no_marker() {
         assert_eq!(harness.status(ended), Ok(()));
         assert_eq!(harness.status(added), Ok(()));
         let seen = harness.offset("g", q, true);
-        assert_eq!(seen != crate::engine::coordinator::offsets::OffsetLookup::Absent, outcome == Outcome::Commit);
+        assert_eq!(seen != oncelog_engine::coordinator::offsets::OffsetLookup::Absent, outcome == Outcome::Commit);
     }
 }
 
 #[test]
 fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
-    use crate::runtime::messages::PartitionMessage;
+    use crate::messages::PartitionMessage;
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.fake().set(DbMode::Full);

@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use oncelog_engine::{Outcome, PartitionId, Refusal};
+use oncelog_store::Sizes;
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::journal::{BLOCK_BYTES, FILES};
+use oncelog_store::mem_disk::PowerCut;
+use oncelog_store::names::THIS_BOOT;
+
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::engine::{Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::partition::published::Availability;
-use crate::store::Sizes;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::journal::{BLOCK_BYTES, FILES};
-use crate::store::mem_disk::PowerCut;
-use crate::store::names::THIS_BOOT;
+use crate::harness::Harness;
+use crate::partition::published::Availability;
 
 #[derive(Debug, Clone, Copy)]
 enum Step {

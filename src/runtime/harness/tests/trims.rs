@@ -2,18 +2,19 @@
 
 use std::path::Path;
 
+use oncelog_config::Durability;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::{Outcome, PartitionId, Refusal, SortedSet, TopicId};
+use oncelog_store::disk::Disk;
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::PowerCut;
+
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
-use crate::config::Durability;
-use crate::engine::log::segments::FileKind;
-use crate::engine::{Outcome, PartitionId, Refusal, SortedSet, TopicId};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::store::DbMode;
-use crate::runtime::partition::published::Availability;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::harness::store::DbMode;
+use crate::partition::published::Availability;
 
 /// Checks that the log has the old start or the new one, all records from there on, and the producer's sequence.
 fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {

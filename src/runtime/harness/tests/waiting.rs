@@ -1,14 +1,15 @@
 //! Requests that arrive while markers are pending, and transaction timeouts.
 
+use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
+
 use super::ordering::ready;
-use crate::engine::coordinator::describe::KafkaTxnState;
-use crate::engine::{Outcome, PartitionId, Producer, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing};
+use crate::harness::Harness;
+use crate::harness::build::HarnessOptions;
+use crate::messages::{Command, CoordinatorMessage, Outgoing};
 
 /// Returns a transaction of `a` on `p` whose decision is stored and whose marker is requested but not written.
-fn with_pending_marker(outcome: Outcome) -> (Harness, PartitionId, Producer, crate::engine::ReplyTo) {
+fn with_pending_marker(outcome: Outcome) -> (Harness, PartitionId, Producer, oncelog_engine::ReplyTo) {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -109,7 +110,7 @@ fn a_wrong_producer_id_or_epoch_changes_nothing() {
     harness.add("a", a, &[p]);
     let expected = Some(Producer { epoch: a.epoch + 3, ..a });
     let command = Command::InitProducer {
-        id: Some(crate::runtime::harness::requests::id("a")),
+        id: Some(crate::harness::requests::id("a")),
         timeout_ms: 60_000,
         expected,
         client: None,
@@ -147,10 +148,10 @@ fn a_timeout_aborts_and_fences() {
 #[test]
 fn states_are_shown_by_kafkas_names() {
     let (mut harness, p, a, _) = with_pending_marker(Outcome::Commit);
-    let to = harness.send(crate::runtime::messages::Command::Query(crate::runtime::messages::StateQuery::AllTxns));
+    let to = harness.send(crate::messages::Command::Query(crate::messages::StateQuery::AllTxns));
     harness.turn_coordinator();
     harness.write_queued();
-    let crate::runtime::messages::Reply::Txns(txns) = harness.take_reply(to) else { panic!("not transactions") };
+    let crate::messages::Reply::Txns(txns) = harness.take_reply(to) else { panic!("not transactions") };
     let shown = txns[0].as_ref().unwrap();
     assert_eq!((shown.state, shown.parts.as_slice()), (KafkaTxnState::PrepareCommit, [p].as_slice()), "T-802");
     harness.run_until_idle();

@@ -27,7 +27,7 @@ fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
     shared.publish(Published::open(0, 5, 5, None));
     shared.publish(Published::unavailable(Availability::Damaged));
     let mut outbox = Vec::new();
-    crate::runtime::group_commit::publish_flushed(&shared, Published::open(0, 9, 9, None), &mut outbox);
+    crate::group_commit::publish_flushed(&shared, Published::open(0, 9, 9, None), &mut outbox);
     assert!(outbox.is_empty());
     assert_eq!(shared.published().availability, Availability::Damaged);
 }

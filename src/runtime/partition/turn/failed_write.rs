@@ -1,13 +1,12 @@
 //! What an owner does after a failed write, until its memory matches its files again.
 
+use oncelog_engine::Refusal;
+use oncelog_store::StoreError;
+
 use super::{SEALED_DAMAGED, TurnBuffer, seal_report};
-use crate::engine::Refusal;
-use crate::runtime::messages::{
-    CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
-};
-use crate::runtime::partition::ownerless::{reply_damaged, reply_unopened};
-use crate::runtime::partition::{MemoryState, PartitionOwner, PartitionTurn};
-use crate::store::StoreError;
+use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
+use crate::partition::ownerless::{reply_damaged, reply_unopened};
+use crate::partition::{MemoryState, PartitionOwner, PartitionTurn};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CaughtUp {
@@ -125,7 +124,7 @@ impl PartitionOwner {
     }
 
     /// Logs a storage error, with a rate limit.
-    pub(in crate::runtime::partition) fn warn(&self, what: &'static str, error: &StoreError) {
+    pub(in crate::partition) fn warn(&self, what: &'static str, error: &StoreError) {
         self.settings.events.warnings().storage_error(what, self.part, error, self.last_turn);
     }
 }

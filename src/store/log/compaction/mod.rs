@@ -21,17 +21,18 @@ pub use pass::{Pass, PassLimits, Step};
 pub use swap::{Change, is_swap_file};
 pub(super) use swap::{SwapGate, SwapRemains};
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::HEADER_BYTES;
+use oncelog_engine::compaction::{Compaction, Need, Progress, SegmentTimes};
+
 use super::directory::read_text;
 use super::retention::{list_segments, modified_ms};
 use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::Walked;
 use super::{LogReader, ReadMode};
-use crate::engine::Offset;
-use crate::engine::batch::HEADER_BYTES;
-use crate::engine::compaction::{Compaction, Need, Progress, SegmentTimes};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
-pub use crate::store::names::PROGRESS_FILE;
+use crate::StoreError;
+use crate::disk::Disk;
+pub use crate::names::PROGRESS_FILE;
 
 /// Reads a log's progress. If the file is missing, invalid or ahead of the segments, compaction starts over. Unless it is
 /// missing, any sealed segment may then have gaps.

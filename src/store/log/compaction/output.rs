@@ -4,15 +4,16 @@ use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::segments::{FileKind, MAX_SEGMENT_BYTES};
+use oncelog_engine::log::{Entry, GapEntry, SegmentStats};
+
 use super::swap::{CLEANED_KINDS, cleaned_path, remove_cleaned};
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::segments::{FileKind, MAX_SEGMENT_BYTES};
-use crate::engine::log::{Entry, GapEntry, SegmentStats};
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::segment::{LogDir, REBUILD_INTERVAL, WALK_BYTES, path_text};
-use crate::store::log::window::as_u64;
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::segment::{LogDir, REBUILD_INTERVAL, WALK_BYTES, path_text};
+use crate::log::window::as_u64;
 
 /// The file is flushed whenever this much is unflushed. A flush of the whole file system then never waits for more.
 pub(super) const SYNC_BYTES: u64 = 8 << 20;

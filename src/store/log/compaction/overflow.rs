@@ -3,14 +3,15 @@
 //! The records are numbered from the start of the log. A map keeps each key's latest number, and becomes a sorted run on
 //! disk whenever it is full. Merging the runs then brings the numbers of each key together.
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::thin::{KeyId, each_record};
+use oncelog_engine::compaction::{KeyMap, SieveError, Superseded};
+use oncelog_engine::{Offset, SortedMap};
+
 use super::pass::PassLimits;
 use super::runs::{KeyEntry, Runs};
 use super::source::Batches;
-use crate::engine::batch::Header;
-use crate::engine::batch::thin::{KeyId, each_record};
-use crate::engine::compaction::{KeyMap, SieveError, Superseded};
-use crate::engine::{Offset, SortedMap};
-use crate::store::StoreError;
+use crate::StoreError;
 
 pub(super) struct Overflow {
     map: KeyMap,

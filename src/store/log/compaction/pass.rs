@@ -2,23 +2,24 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::thin::each_record;
+use oncelog_engine::compaction::{
+    Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules, Superseded,
+};
+use oncelog_engine::log::segments::relative;
+use oncelog_engine::{Offset, SortedMap};
+
 use super::output::Output;
 use super::overflow::Overflow;
 use super::runs::Runs;
 use super::source::{AbortedLookup, Batches};
 use super::swap::{Change, Replacement};
-use crate::engine::batch::Header;
-use crate::engine::batch::thin::each_record;
-use crate::engine::compaction::{
-    Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules, Superseded,
-};
-use crate::engine::log::segments::relative;
-use crate::engine::{Offset, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::LogReader;
-use crate::store::log::segment::Segment;
-use crate::store::log::window::as_u64;
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::LogReader;
+use crate::log::segment::Segment;
+use crate::log::window::as_u64;
 
 /// At most this many segments become one in a pass. That bounds the open files, and the owner's work in a swap.
 const MAX_MERGED: usize = 32;

@@ -11,16 +11,17 @@ use std::io::IoSlice;
 use std::ops::Range;
 use std::sync::Arc;
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::thin::KeyId;
+use oncelog_engine::compaction::KeyMap;
+use oncelog_engine::log::segments::FileKind;
+
 use super::output::{SYNC_BYTES, free_bytes};
 use super::swap::cleaned_path;
-use crate::engine::Offset;
-use crate::engine::batch::thin::KeyId;
-use crate::engine::compaction::KeyMap;
-use crate::engine::log::segments::FileKind;
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::segment::{LogDir, path_text, remove_if_there};
-use crate::store::log::window::as_u64;
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::segment::{LogDir, path_text, remove_if_there};
+use crate::log::window::as_u64;
 
 const BLOCK_BYTES: usize = 4 << 10;
 const HEAD_BYTES: usize = 8;

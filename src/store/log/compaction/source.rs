@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::partition::Aborted;
-use crate::store::StoreError;
-use crate::store::log::chain::{Chain, Next};
-use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
-use crate::store::log::window::{View, Window};
-use crate::store::log::{LogReader, ReadMode};
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::partition::Aborted;
+
+use crate::StoreError;
+use crate::log::chain::{Chain, Next};
+use crate::log::segment::{Segment, WALK_BYTES, path_text};
+use crate::log::window::{View, Window};
+use crate::log::{LogReader, ReadMode};
 
 /// The aborted transactions are loaded for this many offsets at a time, which bounds their memory.
 const ABORTED_OFFSETS: i64 = 1 << 15;

@@ -17,18 +17,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use oncelog_engine::Offset;
+use oncelog_engine::compaction::Progress;
+use oncelog_engine::log::SegmentStats;
+use oncelog_engine::log::segments::{FileKind, file_name};
+
 use super::PROGRESS_FILE;
-use crate::engine::Offset;
-use crate::engine::compaction::Progress;
-use crate::engine::log::SegmentStats;
-use crate::engine::log::segments::{FileKind, file_name};
-use crate::store::StoreError;
-use crate::store::log::checkpoint::{replace, snapshots};
-use crate::store::log::open::size_of_segment;
-use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{FileState, Log, LogReader, ReadMode};
-use crate::store::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
+use crate::StoreError;
+use crate::log::checkpoint::{replace, snapshots};
+use crate::log::open::size_of_segment;
+use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
+use crate::log::window::{Walked, as_u64};
+use crate::log::{FileState, Log, LogReader, ReadMode};
+use crate::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
 
 /// The files that a pass writes for a segment.
 pub(super) const CLEANED_KINDS: [FileKind; 4] =
@@ -104,7 +105,7 @@ pub fn is_swap_file(name: &str) -> bool {
 
 /// Tells readers that a swap has happened. They open files by name, and the names get new contents in a swap.
 #[derive(Default)]
-pub(in crate::store::log) struct SwapGate {
+pub(in crate::log) struct SwapGate {
     /// Rises before and after each swap, so it is odd during one.
     count: AtomicU64,
     /// The owner holds this during a swap. A reader takes it only to wait for that, so no read delays the owner.
@@ -119,7 +120,7 @@ impl LogReader {
     }
 
     /// Repeats `read` until no swap has overlapped it. `blocked` gives the result of a read that may not wait.
-    pub(in crate::store::log) fn steady<T>(
+    pub(in crate::log) fn steady<T>(
         &self,
         mode: ReadMode,
         blocked: impl FnOnce() -> T,
@@ -233,9 +234,9 @@ impl Log {
 
 /// The files that a swap or a pass has left in a directory, and that do not belong to the log.
 #[derive(Default)]
-pub(in crate::store::log) struct SwapRemains {
+pub(in crate::log) struct SwapRemains {
     /// The base offsets of the segments that were merged into an earlier one.
-    pub(in crate::store::log) superseded: Vec<Offset>,
+    pub(in crate::log) superseded: Vec<Offset>,
     /// The segment whose transaction index is obsolete. If a crash leaves that index, it is harmless: its markers stay
     /// as long as it does.
     txn_index: Option<Offset>,
@@ -245,11 +246,7 @@ pub(in crate::store::log) struct SwapRemains {
 
 impl SwapRemains {
     /// Examines a directory without changing it. `names` are its files, and `bases` the segments among them.
-    pub(in crate::store::log) fn find(
-        location: &LogDir,
-        names: &[String],
-        bases: &[Offset],
-    ) -> Result<Self, StoreError> {
+    pub(in crate::log) fn find(location: &LogDir, names: &[String], bases: &[Offset]) -> Result<Self, StoreError> {
         let mut found = Self::default();
         for name in names.iter().filter(|name| name.ends_with(CLEANED_SUFFIX) || is_swap_file(name)) {
             found.files.push(name.clone());
@@ -266,7 +263,7 @@ impl SwapRemains {
 
     /// Removes the files while the log is being opened. The process that renamed the new segment may have been killed
     /// before it flushed the directory.
-    pub(in crate::store::log) fn remove(&self, location: &LogDir) -> Result<(), StoreError> {
+    pub(in crate::log) fn remove(&self, location: &LogDir) -> Result<(), StoreError> {
         if !self.superseded.is_empty() {
             location.sync_dir()?;
         }

@@ -2,24 +2,25 @@
 
 use std::path::PathBuf;
 
+use oncelog_engine::compaction::Progress;
+use oncelog_engine::log::epochs::partition_metadata;
+use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
+use oncelog_engine::log::{Entry, GapEntry, LeaderEpochs};
+use oncelog_engine::partition::Partition;
+use oncelog_engine::{Now, Offset, TopicId};
+
 use super::files::{read_small, stored_progress};
 use super::pieces::window;
 use super::rewrite::create_dir;
-use crate::engine::compaction::Progress;
-use crate::engine::log::epochs::partition_metadata;
-use crate::engine::log::segments::{FileKind, file_name, parse_file_name};
-use crate::engine::log::{Entry, GapEntry, LeaderEpochs};
-use crate::engine::partition::Partition;
-use crate::engine::{Now, Offset, TopicId};
-use crate::store::StoreError;
-use crate::store::log::checkpoint::{replace, snapshots};
-use crate::store::log::directory::read_text;
-use crate::store::log::open::{DirListing, list};
-use crate::store::log::replay::read_snapshot;
-use crate::store::log::segment::{LogDir, remove_if_there};
-use crate::store::log::window::{View, Walked, as_u64};
-use crate::store::log::{LogFacts, RecoveryPoint, TxnIndexCopies};
-use crate::store::names::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE};
+use crate::StoreError;
+use crate::log::checkpoint::{replace, snapshots};
+use crate::log::directory::read_text;
+use crate::log::open::{DirListing, list};
+use crate::log::replay::read_snapshot;
+use crate::log::segment::{LogDir, remove_if_there};
+use crate::log::window::{View, Walked, as_u64};
+use crate::log::{LogFacts, RecoveryPoint, TxnIndexCopies};
+use crate::names::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE};
 
 pub(super) fn prepare_dir(location: &LogDir, topic: TopicId) -> Result<(), StoreError> {
     create_dir(location)?;

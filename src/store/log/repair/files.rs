@@ -2,26 +2,27 @@
 
 use std::io;
 
+use oncelog_engine::compaction::Progress;
+use oncelog_engine::log::segments::{FileKind, parse_file_name};
+use oncelog_engine::log::{Entry, LeaderEpochs};
+use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::{Now, Offset};
+
 use super::outcomes::Evidence;
 use super::pieces::{Piece, Pieces};
 use super::source::Source;
 use super::survey::Layout;
-use crate::engine::compaction::Progress;
-use crate::engine::log::segments::{FileKind, parse_file_name};
-use crate::engine::log::{Entry, LeaderEpochs};
-use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset};
-use crate::store::StoreError;
-use crate::store::disk::read_file;
-use crate::store::log::checkpoint::snapshots;
-use crate::store::log::directory::read_text;
-use crate::store::log::open::{DirListing, list, parse_proven_end};
-use crate::store::log::replay::read_snapshot;
-use crate::store::log::segment::{LogDir, path_text};
-use crate::store::log::txn_indexes::read_counts;
-use crate::store::log::verify::GapList;
-use crate::store::log::{LogFacts, Tail};
-use crate::store::names::{EPOCHS_FILE, PROGRESS_FILE};
+use crate::StoreError;
+use crate::disk::read_file;
+use crate::log::checkpoint::snapshots;
+use crate::log::directory::read_text;
+use crate::log::open::{DirListing, list, parse_proven_end};
+use crate::log::replay::read_snapshot;
+use crate::log::segment::{LogDir, path_text};
+use crate::log::txn_indexes::read_counts;
+use crate::log::verify::GapList;
+use crate::log::{LogFacts, Tail};
+use crate::names::{EPOCHS_FILE, PROGRESS_FILE};
 
 pub(super) struct Files {
     pub(super) layout: Layout,

@@ -2,6 +2,14 @@
 
 use std::ops::Range;
 
+use oncelog_engine::batch::marker::{self, MARKER_BYTES, Marker};
+use oncelog_engine::batch::remains::{FRONT_BYTES, front, gap, marker_by_checksum, unflip};
+use oncelog_engine::batch::thin::header_only;
+use oncelog_engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES};
+use oncelog_engine::log::scan::{Expected, Tail};
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
+
 use super::files::Files;
 use super::outcomes::Outcomes;
 use super::pieces::{MAX_BATCH_BYTES, Stored, outcome_of, read, window, with_front};
@@ -9,16 +17,9 @@ use super::rewrite::{Edit, Part};
 use super::source::{Offer, Source};
 use super::survey::{Found, Hole, Survey};
 use super::{LogPlan, LogState, Losses, Mend, MendKind};
-use crate::engine::batch::marker::{self, MARKER_BYTES, Marker};
-use crate::engine::batch::remains::{FRONT_BYTES, front, gap, marker_by_checksum, unflip};
-use crate::engine::batch::thin::header_only;
-use crate::engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES};
-use crate::engine::log::scan::{Expected, Tail};
-use crate::engine::log::segments::FileKind;
-use crate::engine::{Offset, Outcome, Producer, SortedMap};
-use crate::store::StoreError;
-use crate::store::log::tail::is_unfinished;
-use crate::store::log::window::as_u64;
+use crate::StoreError;
+use crate::log::tail::is_unfinished;
+use crate::log::window::as_u64;
 
 /// If the end of a log is lost and only a lower bound of it is known, this many more offsets are left unused. A log has
 /// at most 128 MiB above its recovery point, and a record takes seven bytes before compression.

@@ -21,12 +21,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::log::segments::{FileKind, file_name};
+use oncelog_engine::{Offset, Outcome, SortedMap, SortedSet, TopicId};
+
 use super::segment::{LogDir, path_text};
 use super::{LogFacts, RecoveryPoint};
-use crate::engine::log::segments::{FileKind, file_name};
-use crate::engine::{Offset, Outcome, SortedMap, SortedSet, TopicId};
-use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::StoreError;
+use crate::disk::Disk;
 use rewrite::Edits;
 
 /// What the broker tells an operator about a damaged partition.

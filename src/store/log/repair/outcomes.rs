@@ -5,10 +5,11 @@
 
 use std::ops::Range;
 
+use oncelog_engine::batch::{Header, add_sequence};
+use oncelog_engine::partition::{Aborted, OpenTransaction};
+use oncelog_engine::{Offset, Outcome, Producer, SortedMap, sort_by_key};
+
 use super::{Incomplete, LogState};
-use crate::engine::batch::{Header, add_sequence};
-use crate::engine::partition::{Aborted, OpenTransaction};
-use crate::engine::{Offset, Outcome, Producer, SortedMap, sort_by_key};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]

@@ -2,14 +2,15 @@
 
 use std::ops::Range;
 
-use crate::engine::batch::{self, HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, marker};
-use crate::engine::log::scan::check_shape;
-use crate::engine::log::segments::FileKind;
-use crate::engine::{Offset, Outcome};
-use crate::store::StoreError;
-use crate::store::log::recover::next_candidate;
-use crate::store::log::segment::{LogDir, WALK_BYTES, path_text};
-use crate::store::log::window::{View, Window, as_u64};
+use oncelog_engine::batch::{self, HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, marker};
+use oncelog_engine::log::scan::check_shape;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::{Offset, Outcome};
+
+use crate::StoreError;
+use crate::log::recover::next_candidate;
+use crate::log::segment::{LogDir, WALK_BYTES, path_text};
+use crate::log::window::{View, Window, as_u64};
 
 /// A length field is believed only up to this size, so that a wrong one cannot exhaust memory.
 pub(super) const MAX_BATCH_BYTES: u64 = 256 << 20;

@@ -5,15 +5,16 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::{Offset, SortedMap};
+
 use super::Losses;
-use crate::engine::log::segments::FileKind;
-use crate::engine::{Offset, SortedMap};
-use crate::store::StoreError;
-use crate::store::disk::{Disk, File, TEMPORARY_SUFFIX};
-use crate::store::log::open::{list, sync_parent};
-use crate::store::log::segment::{LogDir, path_text, remove_if_there};
-use crate::store::log::window::as_u64;
-use crate::store::names::REMOVED_SUFFIX;
+use crate::StoreError;
+use crate::disk::{Disk, File, TEMPORARY_SUFFIX};
+use crate::log::open::{list, sync_parent};
+use crate::log::segment::{LogDir, path_text, remove_if_there};
+use crate::log::window::as_u64;
+use crate::names::REMOVED_SUFFIX;
 
 const CHUNK_BYTES: u64 = 1 << 20;
 

@@ -5,14 +5,15 @@
 
 use std::ops::Range;
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::recompress::Recompressed;
+use oncelog_engine::batch::remains::FRONT_BYTES;
+use oncelog_engine::batch::thin::{Survivors, each_record, thin};
+
 use super::pieces::{Stored, read, with_front};
 use super::survey::{Found, Hole, Layout, Survey};
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::batch::recompress::Recompressed;
-use crate::engine::batch::remains::FRONT_BYTES;
-use crate::engine::batch::thin::{Survivors, each_record, thin};
-use crate::store::StoreError;
+use crate::StoreError;
 
 const OTHER_HISTORY: &str = "the backup has other records at these offsets, so it is of another history of the log";
 const COMPACTED: &str = "compaction has changed these offsets since the backup";

@@ -6,14 +6,15 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::{Incarnations, LeaderEpochs};
+
 use super::pieces::{Piece, Pieces, Stored};
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::{Incarnations, LeaderEpochs};
-use crate::store::StoreError;
-use crate::store::log::open::size_of_segment;
-use crate::store::log::segment::LogDir;
-use crate::store::log::verify::GapList;
+use crate::StoreError;
+use crate::log::open::size_of_segment;
+use crate::log::segment::LogDir;
+use crate::log::verify::GapList;
 
 /// The number of later batches that a batch is compared with.
 const LOOKAHEAD: usize = 2;

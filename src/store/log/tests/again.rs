@@ -1,8 +1,8 @@
 //! Recovery can be interrupted at any point, and repeating it changes nothing.
 
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::mem_disk::PowerCut;
 
 /// The recovered state, which must not depend on interruptions.
 #[derive(Debug, PartialEq, Eq)]
@@ -80,8 +80,8 @@ fn recovery_interrupted_at_any_point_reaches_the_same_state_c_71() {
 
 #[test]
 fn a_fence_outlives_the_data_it_came_with_c_73() {
-    use crate::engine::partition::NotAdmitted;
-    use crate::engine::{Producer, Refusal};
+    use oncelog_engine::partition::NotAdmitted;
+    use oncelog_engine::{Producer, Refusal};
     let mut rig = Rig::new();
     rig.append_data(2, 100, Some(3));
     // The marker raises the epoch, as for a fenced producer, and is in a later segment than the data.
@@ -95,7 +95,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.sync();
     let start = rig.log.extents().last().unwrap().base;
     rig.log.drop_below(start);
-    while rig.log.unlink(1).unwrap() == crate::store::log::FilesLeft::More {}
+    while rig.log.unlink(1).unwrap() == crate::log::FilesLeft::More {}
     let mut disk = rig.disk.crash(PowerCut::LoseNothing);
     let mut facts =
         LogFacts { point: None, log_start: start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
@@ -103,7 +103,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
         let (log, _, mut state) = open(&disk, facts).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);
         (late.producer_id, late.producer_epoch, late.base_sequence, late.attributes) = (3, 0, 2, 1 << 4);
-        let refused = state.0.admit(&late, None, crate::engine::partition::TxnProtocol::Classic, Now::default());
+        let refused = state.0.admit(&late, None, oncelog_engine::partition::TxnProtocol::Classic, Now::default());
         assert_eq!(refused.err(), Some(NotAdmitted::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
         assert_eq!(state.0.first_unstable(), None, "life {life}");
         facts.point = Some(log.close(&state.0.snapshot()).unwrap());

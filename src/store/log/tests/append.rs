@@ -1,10 +1,10 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::store::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, Operation, Rule};
 
 fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
-    use crate::store::disk::Disk;
+    use crate::disk::Disk;
     let names = disk.list(Path::new(DIR)).unwrap();
     names.into_iter().map(|name| (name.clone(), disk.content(&PathBuf::from(DIR).join(name)).unwrap())).collect()
 }
@@ -29,7 +29,7 @@ fn a_failed_append_changes_nothing() {
         let wanted: Vec<Vec<u8>> = (0..6)
             .map(|at| {
                 let mut bytes = rig.data(1, 1500, 2000, None);
-                crate::engine::batch::patch(&mut bytes, 3 + at, 1);
+                oncelog_engine::batch::patch(&mut bytes, 3 + at, 1);
                 bytes
             })
             .collect();
@@ -66,7 +66,7 @@ fn batches_that_do_not_continue_the_log_are_refused() {
     let good = rig.data(1, 10, 0, None);
     for (base, epoch) in [(1, 1), (3, 1), (2, 0)] {
         let mut bytes = good.clone();
-        crate::engine::batch::patch(&mut bytes, base, epoch);
+        oncelog_engine::batch::patch(&mut bytes, base, epoch);
         assert!(matches!(rig.log.append(&[bytes], 0), Err(StoreError::Damaged(_))), "{base} {epoch}");
     }
     assert!(rig.log.append(&[good.repeat(2)], 0).is_err(), "two in one piece");

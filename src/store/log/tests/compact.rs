@@ -6,10 +6,11 @@ mod swaps;
 
 use proptest::prelude::*;
 
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::{attributes, compress};
+use oncelog_engine::compaction::Compaction;
+
 use super::*;
-use crate::engine::batch::contents::Contents;
-use crate::engine::batch::samples::{attributes, compress};
-use crate::engine::compaction::Compaction;
 
 const RETENTION_MS: i64 = 100;
 const START_MS: i64 = 1_000_000;
@@ -106,7 +107,7 @@ impl Compacted {
                 self.rig.sync();
                 let disk = self.rig.disk.killed();
                 for name in names(&disk).iter().filter(|name| name.ends_with(".snapshot") && !keeps_snapshots) {
-                    crate::store::disk::Disk::remove(&disk, &Path::new(DIR).join(name)).unwrap();
+                    crate::disk::Disk::remove(&disk, &Path::new(DIR).join(name)).unwrap();
                 }
                 *self = self.on_disk(disk);
                 self.rig.epoch += 1;
@@ -277,7 +278,7 @@ fn records_of(batch: &[u8]) -> Vec<Seen> {
 }
 
 fn names(disk: &MemDisk) -> Vec<String> {
-    crate::store::disk::Disk::list(disk, Path::new(DIR)).unwrap()
+    crate::disk::Disk::list(disk, Path::new(DIR)).unwrap()
 }
 
 /// A fixed history with every codec, tombstones, and transactions that cross segments. All of them end.

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
-use crate::store::Sizes;
-use crate::store::disk::{Disk, File};
+use crate::Sizes;
+use crate::disk::{Disk, File};
 
 /// A simulated disk that counts the bytes read.
 #[derive(Clone)]
@@ -166,7 +166,7 @@ fn startup_reads_little_more_than_the_unverified_bytes() {
         }
         rig.sync();
         let unverified: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         let facts =
             LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
         let (opened, read) = open_counted(&disk, settings, facts);

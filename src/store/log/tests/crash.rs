@@ -1,6 +1,6 @@
 use super::*;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::faults::{DiskFault, Operation, Rule};
+use crate::mem_disk::PowerCut;
 
 /// The new recovery point is never stored, so the previous one must still work.
 fn checkpoint_without_point(rig: &mut Rig) {

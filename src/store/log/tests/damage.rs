@@ -1,8 +1,8 @@
 //! Damage to durable data is reported and never truncated or skipped. The log stays readable up to it.
 
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::mem_disk::PowerCut;
 
 fn crashed(rig: &Rig) -> MemDisk {
     rig.disk.crash(PowerCut::LoseNothing)

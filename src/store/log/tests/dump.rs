@@ -1,5 +1,5 @@
 use super::*;
-use crate::store::os_disk::OsDisk;
+use crate::os_disk::OsDisk;
 
 /// Writes real files for Kafka's tools to read, into `ONCELOG_DUMPLOG_DIR` if that is set. They cover several
 /// producers, all kinds of index, a recovered segment, leader epochs and a clean shutdown.

@@ -2,8 +2,8 @@
 
 use super::compact::{Act, Compacted};
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
+use crate::disk::Disk;
+use crate::faults::{DiskFault, Operation, Rule};
 
 /// The logs to damage, with the offset of each of their batches.
 struct Sample {

@@ -1,10 +1,11 @@
 //! Readers get the same results if any file other than a segment is lost or wrong.
 
+use oncelog_engine::log::Entry as EntryBytes;
+use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
+
 use super::*;
-use crate::engine::log::Entry as EntryBytes;
-use crate::engine::log::segments::{FileKind, file_name, parse_file_name};
-use crate::store::disk::Disk;
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::mem_disk::PowerCut;
 
 type Change<'a> = &'a dyn Fn(&mut Vec<u8>);
 
@@ -159,7 +160,7 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
 
 #[test]
 fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
-    use crate::engine::partition::Admission;
+    use oncelog_engine::partition::Admission;
     for keep_snapshots in [true, false] {
         let mut rig = Rig::new();
         for _ in 0..9 {
@@ -178,7 +179,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
         let of_producer: Vec<&Header> = sent.iter().filter(|header| header.producer_id == 5).collect();
         for (at, header) in of_producer.iter().enumerate() {
             let again = Header { attributes: header.attributes & !(1 << 4), ..**header };
-            let admitted = state.0.admit(&again, None, crate::engine::partition::TxnProtocol::Classic, Now::default());
+            let admitted = state.0.admit(&again, None, oncelog_engine::partition::TxnProtocol::Classic, Now::default());
             if at + 5 >= of_producer.len() {
                 let original = matches!(admitted, Ok(Admission::Duplicate { base_offset, .. }) if base_offset == header.base_offset);
                 assert!(original, "T-357, snapshots {keep_snapshots}, batch {at}: {admitted:?}");

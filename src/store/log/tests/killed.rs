@@ -1,8 +1,8 @@
 //! After a mere kill, only an incomplete last batch is a torn tail.
 
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::mem_disk::PowerCut;
 
 const LOG: &str = "t-0/00000000000000000000.log";
 

@@ -1,7 +1,7 @@
 use super::*;
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::faults::{DiskFault, Operation, Rule};
+use crate::mem_disk::PowerCut;
 
 fn names(disk: &MemDisk, dir: &str) -> Vec<String> {
     disk.list(Path::new(dir)).unwrap()
@@ -53,7 +53,7 @@ fn startup_after_a_clean_shutdown_scans_nothing() {
     assert_eq!(replayed.0.snapshot(), state);
     let end = log.next_offset();
     let mut bytes = batches[0].clone();
-    crate::engine::batch::patch(&mut bytes, end, 3);
+    oncelog_engine::batch::patch(&mut bytes, end, 3);
     let next = log.append(&[&bytes], 0).unwrap().next_offset;
     assert_eq!(split(&read_all(&log.reader(), next)).len(), batches.len() + 1);
     assert_eq!(log.reader().epoch_end(1, 3, next), (1, end), "F-752");

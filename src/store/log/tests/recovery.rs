@@ -1,6 +1,7 @@
+use oncelog_engine::log::scan::Verdict;
+
 use super::*;
-use crate::engine::log::scan::Verdict;
-use crate::store::disk::Disk;
+use crate::disk::Disk;
 
 type Change<'a> = &'a dyn Fn(&mut Vec<u8>);
 
@@ -38,7 +39,7 @@ fn a_torn_tail_at_every_cut() {
     let last = rig.batches.last().unwrap();
     let end = Header::read(last).unwrap().base_offset;
     for missing in 1..=last.len() {
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
         let (_, opened, _) = rig.reopened(&disk, 0).unwrap();
         assert_eq!(opened.next_offset, end);
@@ -51,7 +52,7 @@ fn a_torn_tail_at_every_cut() {
             }
         }
         check_cut(&rig, &disk, &format!("{missing} bytes missing"));
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
         let error = rig.reopened(&disk, end + 1).err().unwrap();
         assert!(
@@ -69,7 +70,7 @@ fn every_flipped_bit_of_the_last_batch() {
     let last = rig.batches.last().unwrap();
     let start = rig.disk.content(Path::new(&path)).unwrap().len() - last.len();
     for bit in 0..last.len() * 8 {
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes[start + bit / 8] ^= 1 << (bit % 8)).unwrap();
         // A flip that raises the leader epoch cannot be detected.
         if (12..16).contains(&(bit / 8)) && bit / 8 * 8 + 7 - bit % 8 != 15 * 8 + 7 {
@@ -109,12 +110,12 @@ fn losing_durable_data_is_damage() {
         ("at the end of a sealed segment", &sealed, &|bytes| bytes.truncate(bytes.len() - 1)),
     ];
     for (what, path, change) in cases {
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(path), change).unwrap();
         let error = rig.reopened(&disk, 0).err();
         assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(path)), "{what}: {error:?}");
     }
-    let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+    let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
     disk.remove(Path::new(&sealed)).unwrap();
     assert!(matches!(rig.reopened(&disk, 0), Err(StoreError::Damaged(_))), "a segment is missing");
     disk.remove(Path::new(&point_log)).unwrap();
@@ -127,7 +128,7 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
     rig.checkpoint();
     let whole = rig.state.0.snapshot();
     for spoiled in [1, 2] {
-        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         let snapshots: Vec<String> =
             disk.list(Path::new(DIR)).unwrap().into_iter().filter(|name| name.ends_with(".snapshot")).collect();
         assert_eq!(snapshots.len(), 2);
@@ -145,7 +146,7 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
 
 #[test]
 fn recovery_does_not_trust_the_page_cache() {
-    use crate::store::faults::{DiskFault, Operation, Rule};
+    use crate::faults::{DiskFault, Operation, Rule};
     let mut rig = Rig::new();
     rig.append_data(1, 1000, None);
     rig.sync();

@@ -1,8 +1,9 @@
+use oncelog_engine::log::{Retention, SegmentSpan};
+
 use super::*;
-use crate::engine::log::{Retention, SegmentSpan};
-use crate::store::disk::Disk;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::disk::Disk;
+use crate::faults::{DiskFault, Operation, Rule};
+use crate::mem_disk::PowerCut;
 
 fn by_age(age_ms: i64) -> Retention {
     Retention { age_ms: Some(age_ms), bytes: None }

@@ -5,16 +5,17 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::Entry;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::partition::Aborted;
+
 use super::{Finding, OffsetEntry, TimeEntry};
-use crate::engine::Offset;
-use crate::engine::batch::Header;
-use crate::engine::log::Entry;
-use crate::engine::log::segments::FileKind;
-use crate::engine::partition::Aborted;
-use crate::store::StoreError;
-use crate::store::disk::File;
-use crate::store::log::segment::LogDir;
-use crate::store::log::window::as_u64;
+use crate::StoreError;
+use crate::disk::File;
+use crate::log::segment::LogDir;
+use crate::log::window::as_u64;
 
 const CHUNK_ENTRIES: usize = 1024;
 

@@ -2,14 +2,15 @@
 
 use std::io;
 
-use crate::engine::Offset;
-use crate::engine::log::segments::FileKind;
-use crate::engine::log::{Entry, GapEntry};
-use crate::store::StoreError;
-use crate::store::disk::read_file;
-use crate::store::log::segment::{LogDir, path_text};
+use oncelog_engine::Offset;
+use oncelog_engine::log::segments::FileKind;
+use oncelog_engine::log::{Entry, GapEntry};
 
-pub(in crate::store::log) enum GapList {
+use crate::StoreError;
+use crate::disk::read_file;
+use crate::log::segment::{LogDir, path_text};
+
+pub(in crate::log) enum GapList {
     /// There is no file, or it belongs to another version of the segment.
     Absent,
     /// The checksum of an entry is wrong.
@@ -22,7 +23,7 @@ pub(in crate::store::log) enum GapList {
 
 impl GapList {
     /// Reads the list of the segment at `base`, which has `size` bytes.
-    pub(in crate::store::log) fn read(location: &LogDir, base: Offset, size: u64) -> Result<Self, StoreError> {
+    pub(in crate::log) fn read(location: &LogDir, base: Offset, size: u64) -> Result<Self, StoreError> {
         let path = location.path(base, FileKind::Gaps);
         let bytes = match read_file(&*location.disk, &path, size.saturating_add(GapEntry::BYTES as u64)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Absent),
@@ -38,7 +39,7 @@ impl GapList {
     }
 
     /// The base offset of the batch at `pos` if the one before it ends at `reached`, or `None` without a list.
-    pub(in crate::store::log) fn base_offset(&self, pos: u64, reached: Offset) -> Option<Offset> {
+    pub(in crate::log) fn base_offset(&self, pos: u64, reached: Offset) -> Option<Offset> {
         let Self::Valid { base, entries } = self else { return None };
         let found = entries.binary_search_by_key(&pos, |entry| u64::from(entry.position));
         Some(found.ok().and_then(|at| entries.get(at)).map_or(reached, |entry| entry.offset(*base)))

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+
 use super::super::{CoordinatorStore, Meta, read_cluster_id};
 use super::*;
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use crate::store::os_disk::OsDisk;
+use crate::os_disk::OsDisk;
 
 const WALL_MS: i64 = 1_767_225_600_000;
 

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use super::*;
-use crate::store::names::{META, META_WAL, THIS_BOOT};
+use crate::names::{META, META_WAL, THIS_BOOT};
 
 const JOURNAL_BYTES: u64 = 1 << 20;
 

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::store::Sizes;
+use crate::Sizes;
 
 const JOURNAL_BYTES: u64 = 1 << 20;
 

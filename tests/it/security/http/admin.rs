@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 
-use oncelog::config::{AdminAuth, ClientAuth, Tls};
+use oncelog_config::{AdminAuth, ClientAuth, Tls};
 
 use super::{LOCAL, REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;

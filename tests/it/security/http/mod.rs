@@ -6,7 +6,7 @@ mod sessions;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use oncelog::config::{Config, DeclaredUser, Secret};
+use oncelog_config::{Config, DeclaredUser, Secret};
 use serde_json::{Value, json};
 
 use crate::broker::TestBroker;

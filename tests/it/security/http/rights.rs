@@ -1,6 +1,6 @@
 //! The rights that each route requires, and how it filters its response.
 
-use oncelog::config::{ListenerName, Mechanism, Tls};
+use oncelog_config::{ListenerName, Mechanism, Tls};
 use serde_json::{Value, json};
 
 use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};

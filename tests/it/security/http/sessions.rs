@@ -2,7 +2,7 @@
 
 use std::io::BufRead;
 
-use oncelog::clock::Clock;
+use oncelog_clock::Clock;
 
 use super::{LOCAL, REMOTE, admin, console, ok, secure, set_rules, sign_in, text, try_sign_in};
 use crate::broker::TestBroker;

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::engine::{Offset, Outcome, PartitionId};
+use oncelog_engine::{Offset, Outcome, PartitionId};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::partition::published::Availability;
+
 use crate::history::History;
-use crate::runtime::harness::Harness;
-use crate::runtime::partition::published::Availability;
 
 /// What may explain a marker that the coordinator's state does not.
 #[derive(Debug, Default)]

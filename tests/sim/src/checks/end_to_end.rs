@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Offset, Outcome, PartitionId};
+use oncelog_runtime::harness::Harness;
+
 use super::FinalState;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{Attempt, Batch, History};
-use crate::runtime::harness::Harness;
 
 pub fn check(harness: &mut Harness, history: &History, found: &FinalState, group: &str, input: PartitionId) {
     let committed = match harness.offset(group, input, true) {

@@ -15,9 +15,10 @@ pub mod p7_memory;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use oncelog_engine::{Offset, PartitionId};
+use oncelog_runtime::harness::Harness;
+
 use crate::edge::number_in;
-use crate::engine::{Offset, PartitionId};
-use crate::runtime::harness::Harness;
 
 /// The final contents of all partitions.
 #[derive(Debug, Default)]

@@ -1,8 +1,9 @@
 //! P1: an acknowledged batch is stored unchanged at the acknowledged offset.
 
+use oncelog_runtime::harness::Harness;
+
 use super::FinalState;
 use crate::history::{History, Origin};
-use crate::runtime::harness::Harness;
 
 /// Checks non-transactional batches. P2 covers the transactional ones.
 pub fn check(harness: &Harness, history: &History, found: &FinalState) {

@@ -1,10 +1,11 @@
 //! P2: all batches of a transaction share one outcome, which agrees with the request and the response.
 
+use oncelog_engine::Outcome;
+use oncelog_runtime::harness::Harness;
+
 use super::FinalState;
 use super::end_to_end::is_kept;
-use crate::engine::Outcome;
 use crate::history::{Attempt, History};
-use crate::runtime::harness::Harness;
 
 pub fn check(harness: &Harness, history: &History, found: &FinalState) {
     for attempt in &history.attempts {

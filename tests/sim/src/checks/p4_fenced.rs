@@ -1,7 +1,8 @@
 //! P4: once an id is handed to a newer producer, later requests from an older one change nothing.
 
+use oncelog_engine::Producer;
+
 use crate::edge::{Answered, ClientReply, Exchange, Request};
-use crate::engine::Producer;
 use crate::history::History;
 
 /// Returns the transactional id and producer of a request.

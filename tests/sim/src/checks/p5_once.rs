@@ -1,9 +1,10 @@
 //! P5: a batch of a sequence is stored once, however often it was sent (T-1202 (4)).
 
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::invariants::nothing_twice;
+
 use super::FinalState;
 use crate::history::{History, Origin};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::invariants::nothing_twice;
 
 pub fn check(harness: &Harness, history: &History, found: &FinalState) {
     for part in harness.parts.keys() {

@@ -1,9 +1,9 @@
 //! P6: after the faults stop, no markers stay pending, no consumer stays blocked, and every id is usable.
 
-use crate::engine::{Outcome, PartitionId, Refusal};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
-use crate::runtime::messages::Reply;
+use oncelog_engine::{Outcome, PartitionId, Refusal};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::invariants::{all_idle, nothing_hangs};
+use oncelog_runtime::messages::Reply;
 
 /// Checks the state in memory after all work has finished.
 pub fn check(harness: &Harness) {

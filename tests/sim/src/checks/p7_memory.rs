@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::engine::PartitionId;
+use oncelog_engine::PartitionId;
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::partition::published::Availability;
+
 use crate::reader::Readers;
-use crate::runtime::harness::Harness;
-use crate::runtime::partition::published::Availability;
 
 /// The partitions not yet checked since startup.
 #[derive(Debug, Default)]

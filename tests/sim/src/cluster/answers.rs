@@ -1,10 +1,11 @@
 //! Asks a leader that was deposed a moment ago, and does not know it. It must answer nothing.
 
+use oncelog_engine::{Outcome, PartitionId, Producer, ReplyTo};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::group;
+use oncelog_runtime::messages::Command;
+
 use super::{Cluster, Rates};
-use crate::engine::{Outcome, PartitionId, Producer, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::group;
-use crate::runtime::messages::Command;
 use crate::sizes::small_options;
 
 /// The producer of id `a`, which has written to the only partition of a topic that is deleted since; that of `b`, which
@@ -28,7 +29,7 @@ const QUESTIONS: [(&str, Question); 8] = [
         let messages: Vec<_> = harness.parts.remove(&gone).expect("a partition").mailbox.into();
         messages
             .into_iter()
-            .for_each(|message| harness.deliver(crate::runtime::messages::Outgoing::Partition(gone, message)));
+            .for_each(|message| harness.deliver(oncelog_runtime::messages::Outgoing::Partition(gone, message)));
         harness.turn_coordinator();
         to
     }),

@@ -10,14 +10,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use oncelog_cluster::{Bucket, ClusterDisk, Pack};
+use oncelog_config::Config;
+use oncelog_engine::{Now, SortedMap};
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{Checkpointer, Leadership, Schedule};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, read_file};
+
 use super::{Cluster, ID, Rates};
-use crate::config::Config;
-use crate::engine::{Now, SortedMap};
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Schedule};
-use crate::store::StoreError;
-use crate::store::cluster::{Bucket, ClusterDisk, Pack};
-use crate::store::disk::{Disk, read_file};
 use crate::vfs;
 
 const TICK_MS: i64 = 100;

@@ -1,9 +1,10 @@
 //! Copies of the bucket, and the loss of the database, for the restores of `run/restores.rs`.
 
+use oncelog_cluster::memory::MemObjects;
+use oncelog_runtime::harness::Harness;
+use oncelog_store::StoreError;
+
 use super::{Cluster, Did, KILLED};
-use crate::runtime::harness::Harness;
-use crate::store::StoreError;
-use crate::store::cluster::memory::MemObjects;
 
 /// A checkpoint that takes more steps than this, because of faults, is no backup.
 const STEPS_MAX: usize = 400;

@@ -6,14 +6,15 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::{ClusterDisk, ClusterRows, Writer, export};
+use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_engine::{Now, TopicId};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, read_file};
+use oncelog_store::meta::CoordinatorStore;
+
 use super::{Cluster, Did, Rates};
-use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
-use crate::engine::{Now, TopicId};
 use crate::sizes::small_disk;
-use crate::store::StoreError;
-use crate::store::cluster::{ClusterDisk, ClusterRows, Writer, export};
-use crate::store::disk::{Disk, read_file};
-use crate::store::meta::CoordinatorStore;
 use crate::vfs;
 
 const STEPS: usize = 500;

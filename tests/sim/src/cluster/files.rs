@@ -12,15 +12,16 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_cluster::{Checkpoint, ClusterDisk, ClusterRows, Finished, Writer};
+use oncelog_engine::Now;
+use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_engine::quota::{Entity, Name, Rates as Quota};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, File, read_file};
+use oncelog_store::meta::CoordinatorStore;
+
 use super::{Cluster, Did, Rates, moving};
 use crate::dice::Dice;
-use crate::engine::Now;
-use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
-use crate::engine::quota::{Entity, Name, Rates as Quota};
-use crate::store::StoreError;
-use crate::store::cluster::{Checkpoint, ClusterDisk, ClusterRows, Finished, Writer};
-use crate::store::disk::{Disk, File, read_file};
-use crate::store::meta::CoordinatorStore;
 use crate::vfs;
 use rescues::Rescues;
 
@@ -217,7 +218,7 @@ impl Model {
     }
 
     fn restorable(&mut self) -> Option<i64> {
-        let bucket = crate::store::cluster::Bucket::new(Arc::new(self.cluster.objects.fork()), super::ID);
+        let bucket = oncelog_cluster::Bucket::new(Arc::new(self.cluster.objects.fork()), super::ID);
         let checkpoints = bucket.usage().unwrap().checkpoints;
         (!checkpoints.is_empty()).then(|| self.dice.pick(&checkpoints).wall_ms)
     }

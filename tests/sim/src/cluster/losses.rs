@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::{Position, SharedJournal};
+use oncelog_cluster::{Checkpoint, Claimed, Follower, REPAIR_MS, Setup, Writer};
+use oncelog_engine::Now;
+use oncelog_store::StoreError;
+
 use super::process::Process;
 use super::{Cluster, Rates};
-use crate::engine::Now;
-use crate::store::StoreError;
-use crate::store::cluster::backend::{Position, SharedJournal};
-use crate::store::cluster::{Checkpoint, Claimed, Follower, REPAIR_MS, Setup, Writer};
 
 /// Panics at a wrong outcome.
 pub fn run() {

@@ -7,17 +7,18 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_cluster::backend::MEMBER_MS;
+use oncelog_cluster::memory::MemJournal;
+use oncelog_cluster::{Checkpoint, ClusterRows, Follower, Pace, Timing};
+use oncelog_config::Config;
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::{GroupId, Now};
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{BucketProbe, Candidacy, Candidate, Leadership, Membership, Signing, Warming};
+use oncelog_store::meta::CoordinatorStore;
+
 use super::process::{LEASE_MS, Process, SimTiming};
 use super::{Cluster, Rates};
-use crate::config::Config;
-use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use crate::engine::{GroupId, Now};
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{BucketProbe, Candidacy, Candidate, Leadership, Membership, Signing, Warming};
-use crate::store::cluster::backend::MEMBER_MS;
-use crate::store::cluster::memory::MemJournal;
-use crate::store::cluster::{Checkpoint, ClusterRows, Follower, Pace, Timing};
-use crate::store::meta::CoordinatorStore;
 
 const TICK_MS: i64 = 250;
 /// After so many ticks without an error, every member knows how the others are.
@@ -119,7 +120,7 @@ fn lost_bucket(seed: u64) {
         let processes = [&leader, &world.followers[0].process, &world.followers[1].process];
         processes.into_iter().zip(is_away).for_each(|(process, is_away)| process.set_bucket_away(is_away));
         if cluster.dice.once_in(3) {
-            cluster.journal.inject(crate::store::cluster::memory::JournalFault::Refused);
+            cluster.journal.inject(oncelog_cluster::memory::JournalFault::Refused);
         }
         settle(&mut world, SETTLED);
         let is_alone = is_away[0] && !(is_away[1] && is_away[2]);

@@ -7,20 +7,21 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::MEMBER_MS;
+use oncelog_cluster::{Claimed, FORMAT, Follower, Warmer};
+use oncelog_config::Config;
+use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
+use oncelog_engine::{Now, Outcome, SortedSet};
+use oncelog_metrics::Metrics;
+use oncelog_runtime::access::AccessChange;
+use oncelog_runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::{Command, Reply};
+use oncelog_store::StoreError;
+
 use super::process::{LEASE_MS, Process};
 use super::{Cluster, Rates, Shared};
-use crate::config::Config;
-use crate::engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::engine::{Now, Outcome, SortedSet};
-use crate::metrics::Metrics;
-use crate::runtime::access::AccessChange;
-use crate::runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::{Command, Reply};
 use crate::sizes::small_options;
-use crate::store::StoreError;
-use crate::store::cluster::backend::MEMBER_MS;
-use crate::store::cluster::{Claimed, FORMAT, Follower, Warmer};
 
 const TICK_MS: i64 = 100;
 

@@ -4,14 +4,15 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::{Adoption, Follower, RestoreRequest, Writer};
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::mem_disk::MemDisk;
+use oncelog_store::names::META;
+use oncelog_store::restored::Completeness;
+
 use super::{Cluster, ID, Rates};
 use crate::sizes::small_disk;
-use crate::store::StoreError;
-use crate::store::cluster::{self, Adoption, Follower, RestoreRequest, Writer};
-use crate::store::disk::Disk;
-use crate::store::mem_disk::MemDisk;
-use crate::store::names::META;
-use crate::store::restored::Completeness;
 
 #[derive(Clone)]
 pub(super) struct Files {
@@ -22,7 +23,7 @@ pub(super) struct Files {
 /// Returns `None` if a call has failed.
 pub(super) fn export(cluster: &mut Cluster) -> Option<Files> {
     let (disk, process) = (small_disk(), cluster.process());
-    match cluster::export(&process.setup(), None, &disk, &|_| {}) {
+    match oncelog_cluster::export(&process.setup(), None, &disk, &|_| {}) {
         Ok(exported) => Some(Files { disk, paths: exported.paths.into_iter().filter(|path| path != META).collect() }),
         Err(StoreError::Busy(_)) => None,
         Err(error) => panic!("an export fails: {error}"),
@@ -36,7 +37,7 @@ pub(super) fn adopt(seed: u64, draft: Option<&Files>, files: &Files) -> Arc<Writ
         while try_adopt(&mut cluster, draft, true).is_err() {}
         assert!(!is_served(&mut cluster), "a draft is served");
         let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
-        let restored = cluster::restore(&cluster.fork_bucket().process().setup(), forced, &|_| {});
+        let restored = oncelog_cluster::restore(&cluster.fork_bucket().process().setup(), forced, &|_| {});
         assert!(restored.is_err_and(|error| error.to_string().contains("the draft")), "a draft is restored");
         if cluster.dice.once_in(4) {
             cluster.journal.clear();
@@ -57,8 +58,8 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
     let meta = files.disk.content(name).unwrap();
     process.cache.create(name).and_then(|file| file.write_at(&[IoSlice::new(&meta)], 0)).unwrap();
     for _ in 0..cluster.dice.roll(8) {
-        cluster.journal.inject(cluster::memory::JournalFault::Pass);
-        (0..4).for_each(|_| cluster.objects.inject(cluster::memory::BucketFault::Pass));
+        cluster.journal.inject(oncelog_cluster::memory::JournalFault::Pass);
+        (0..4).for_each(|_| cluster.objects.inject(oncelog_cluster::memory::BucketFault::Pass));
     }
     cluster.inject_faults();
     let adoption = Adoption {
@@ -68,7 +69,7 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
         is_draft,
         completeness: Completeness::Final,
     };
-    let adopted = cluster::adopt(&setup, &adoption, &|_| {});
+    let adopted = oncelog_cluster::adopt(&setup, &adoption, &|_| {});
     cluster.journal.clear_faults();
     cluster.objects.clear_faults();
     match adopted {

@@ -7,18 +7,19 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::engine::Now;
-use crate::run::mount;
-use crate::sizes::small_disk;
-use crate::store::cluster::backend::{
+use oncelog_cluster::backend::{
     Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
-use crate::store::cluster::members::Contact;
-use crate::store::cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
-use crate::store::cluster::settings::Settings;
-use crate::store::cluster::{FORMAT, Limits, Setup, Timing, Writer};
-use crate::store::faults::Operation;
-use crate::store::mem_disk::MemDisk;
+use oncelog_cluster::members::Contact;
+use oncelog_cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
+use oncelog_cluster::settings::Settings;
+use oncelog_cluster::{FORMAT, Limits, Setup, Timing, Writer};
+use oncelog_engine::Now;
+use oncelog_store::faults::Operation;
+use oncelog_store::mem_disk::MemDisk;
+
+use crate::run::mount;
+use crate::sizes::small_disk;
 
 /// Why a leader ends that the simulator has killed.
 pub const KILLED: &str = "the process is killed";

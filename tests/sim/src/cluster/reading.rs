@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use oncelog_engine::fetch::replicas::refusal_on_follower;
+use oncelog_engine::fetch::{FetchPosition, check_position};
+use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_runtime::cluster::{LogFollower, Membership, Opened, Opening};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
+use oncelog_runtime::partition::published::{Availability, Published, SharedPartition};
+use oncelog_runtime::readable::bounds;
+use oncelog_store::StoreError;
+use oncelog_store::log::ReadMode;
+
 use super::{Cluster, Rates};
-use crate::engine::fetch::replicas::refusal_on_follower;
-use crate::engine::fetch::{FetchPosition, check_position};
-use crate::engine::{Offset, PartitionId, Refusal};
-use crate::runtime::cluster::{LogFollower, Membership, Opened, Opening};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
-use crate::runtime::partition::published::{Availability, Published, SharedPartition};
-use crate::runtime::readable::bounds;
 use crate::sizes::small_options;
-use crate::store::StoreError;
-use crate::store::log::ReadMode;
 
 /// How many offsets one read covers at most.
 const SPAN: i64 = 60;

@@ -6,16 +6,17 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::memory::{BucketFault, JournalFault};
+use oncelog_cluster::{ClusterDisk, Writer};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{Candidacy, Candidate, Checkpointer, Leadership, Schedule, Upkeep};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, File, read_file};
+
 use super::process::{LEASE_MS, Process};
 use super::{Cluster, KILLED, Rates};
-use crate::config::Config;
-use crate::engine::Now;
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{Candidacy, Candidate, Checkpointer, Leadership, Schedule, Upkeep};
-use crate::store::StoreError;
-use crate::store::cluster::memory::{BucketFault, JournalFault};
-use crate::store::cluster::{ClusterDisk, Writer};
-use crate::store::disk::{Disk, File, read_file};
 
 const TICK_MS: i64 = 200;
 const SCHEDULE: Schedule = Schedule { interval_ms: 4_000, journal_bytes: 1 << 20, history_ms: 20_000 };

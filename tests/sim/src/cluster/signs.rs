@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use oncelog_cluster::memory::MemJournal;
+use oncelog_cluster::{Bucket, Claimed, Follower, Pace, RestoreRequest, Setup, Timing, Writer, leave, restore};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{Checkpointer, Leadership, Membership, Schedule, Signing};
+
 use super::process::{LEASE_MS, SimTiming};
 use super::{Cluster, ID, KILLED, Rates};
-use crate::config::Config;
 use crate::dice::Dice;
-use crate::engine::Now;
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{Checkpointer, Leadership, Membership, Schedule, Signing};
-use crate::store::cluster::memory::MemJournal;
-use crate::store::cluster::{Bucket, Claimed, Follower, Pace, RestoreRequest, Setup, Timing, Writer, leave, restore};
 use crate::vfs;
 
 const TICK_MS: i64 = 500;

@@ -6,15 +6,16 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::MEMBER_MS;
+use oncelog_cluster::{Checkpoint, Follower};
+use oncelog_config::Config;
+use oncelog_engine::Now;
+use oncelog_metrics::Metrics;
+use oncelog_runtime::cluster::{Candidacy, Candidate, Leadership, Membership, Settings, Strictness};
+use oncelog_store::StoreError;
+
 use super::process::LEASE_MS;
 use super::{Cluster, KILLED, Rates};
-use crate::config::Config;
-use crate::engine::Now;
-use crate::metrics::Metrics;
-use crate::runtime::cluster::{Candidacy, Candidate, Leadership, Membership, Settings, Strictness};
-use crate::store::StoreError;
-use crate::store::cluster::backend::MEMBER_MS;
-use crate::store::cluster::{Checkpoint, Follower};
 
 const TICK_MS: i64 = 250;
 const LEVELS: [Strictness; 4] = [Strictness::Off, Strictness::AllowsUnlisted, Strictness::Strict, Strictness::Strict];

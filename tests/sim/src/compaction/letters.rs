@@ -7,19 +7,20 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+use oncelog_config::Config;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::assemble;
+use oncelog_engine::catalog::{CreateTopic, ResourceKind};
+use oncelog_engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
+use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo};
+use oncelog_runtime::broker::Batch;
+use oncelog_runtime::courier::{Courier, Post};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::{Command, Reply};
+use oncelog_runtime::partition::published::Availability;
+
 use super::Records;
-use crate::config::Config;
 use crate::dice::Dice;
-use crate::engine::batch::contents::Contents;
-use crate::engine::batch::samples::assemble;
-use crate::engine::catalog::{CreateTopic, ResourceKind};
-use crate::engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
-use crate::engine::{Offset, PartitionId, Refusal, ReplyTo};
-use crate::runtime::broker::Batch;
-use crate::runtime::courier::{Courier, Post};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::{Command, Reply};
-use crate::runtime::partition::published::Availability;
 
 pub(super) const TOPIC: &str = "dlq.table";
 

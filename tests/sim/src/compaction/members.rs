@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::group::consumer::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
+use oncelog_engine::{MemberClaim, Offset, PartitionId, Refusal, ReplyTo};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::at;
+use oncelog_runtime::messages::{Command, CommitOffsets, Reply};
+
 use super::Totals;
 use super::workers::configure;
 use crate::dice::Dice;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::group::consumer::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
-use crate::engine::{MemberClaim, Offset, PartitionId, Refusal, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::at;
-use crate::runtime::messages::{Command, CommitOffsets, Reply};
 
 const GROUP: &str = "members";
 const MEMBERS: usize = 3;

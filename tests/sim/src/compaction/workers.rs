@@ -8,23 +8,24 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Records, Totals};
-use crate::config::Config;
-use crate::dice::Dice;
-use crate::engine::batch::samples::assemble;
-use crate::engine::batch::thin::each_record;
-use crate::engine::catalog::{Change, ChangeConfigs, ResourceKind};
-use crate::engine::coordinator::share_fetches::SessionRequest;
-use crate::engine::coordinator::share_groups::Placement;
-use crate::engine::group::share::letters::{COPY_CONFIG, TOPIC_CONFIG};
-use crate::engine::group::share::{
+use oncelog_config::Config;
+use oncelog_engine::batch::samples::assemble;
+use oncelog_engine::batch::thin::each_record;
+use oncelog_engine::catalog::{Change, ChangeConfigs, ResourceKind};
+use oncelog_engine::coordinator::share_fetches::SessionRequest;
+use oncelog_engine::coordinator::share_groups::Placement;
+use oncelog_engine::group::share::letters::{COPY_CONFIG, TOPIC_CONFIG};
+use oncelog_engine::group::share::{
     AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionView, ShareHeartbeat, Ticket,
 };
-use crate::engine::{Offset, PartitionId, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::{Command, Reply, ShareCommand, ShareReply};
-use crate::runtime::partition::published::Availability;
-use crate::store::log::ReadMode;
+use oncelog_engine::{Offset, PartitionId, ReplyTo};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::{Command, Reply, ShareCommand, ShareReply};
+use oncelog_runtime::partition::published::Availability;
+use oncelog_store::log::ReadMode;
+
+use super::{Records, Totals};
+use crate::dice::Dice;
 
 const GROUP: &str = "workers";
 const WORKERS: usize = 3;

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::Reply;
+
 use crate::dice::Dice;
-use crate::engine::batch::Header;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::Reply;
 
 /// The value of every record in a transaction that its writer will abort.
 pub(super) const ABORTED: &[u8] = b"aborted";

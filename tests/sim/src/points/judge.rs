@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
+use oncelog_runtime::harness::invariants::{all_idle, nothing_hangs, nothing_twice};
+use oncelog_runtime::harness::requests::at;
+use oncelog_runtime::partition::published::Availability;
+
 use super::play::Play;
 use super::script::{Attempt, GROUP};
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Offset, Outcome, PartitionId, Producer};
-use crate::runtime::harness::invariants::{all_idle, nothing_hangs, nothing_twice};
-use crate::runtime::harness::requests::at;
-use crate::runtime::partition::published::Availability;
 
 /// How many times a `read_committed` consumer sees each batch.
 type Visible = BTreeMap<(Producer, i32, PartitionId), usize>;

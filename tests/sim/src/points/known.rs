@@ -1,8 +1,9 @@
 //! Known limitations, where a full disk ends the process although it should not. Remove an entry when it is fixed, so
 //! that a regression is reported.
 
+use oncelog_runtime::harness::flushes::is_journal_full;
+
 use super::play::Phase;
-use crate::runtime::harness::flushes::is_journal_full;
 
 /// Each entry has the phase, a fragment of the error, and a description.
 const KNOWN: [(Phase, &str, &str); 2] = [

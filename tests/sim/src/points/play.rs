@@ -3,18 +3,19 @@
 use std::cell::Cell;
 use std::path::PathBuf;
 
+use oncelog_engine::{Refusal, ReplyTo};
+use oncelog_runtime::coordinator::Coordinator;
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_runtime::harness::invariants::ReaderHistory;
+use oncelog_runtime::harness::{Db, Harness};
+use oncelog_runtime::messages::Reply;
+use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::MemDisk;
+
 use super::script::Attempt;
 use super::strike::{CrashKind, FaultKind, Strike};
 use crate::cluster::{Cluster, KILLED, Shared};
-use crate::engine::{Refusal, ReplyTo};
-use crate::runtime::coordinator::Coordinator;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::invariants::ReaderHistory;
-use crate::runtime::harness::{Db, Harness};
-use crate::runtime::messages::Reply;
 use crate::sizes::small_disk;
-use crate::store::faults::{Change, DiskFault, Operation, Rule};
-use crate::store::mem_disk::MemDisk;
 use crate::vfs;
 
 /// The number of attempts after which a request counts as stuck.

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::samples::header;
+use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::coordinator::describe::KafkaTxnState as State;
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply, StateQuery};
+
 use super::play::Play;
-use crate::engine::batch::Header;
-use crate::engine::batch::samples::header;
-use crate::engine::catalog::CreateTopic;
-use crate::engine::coordinator::describe::KafkaTxnState as State;
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
-use crate::runtime::harness::Harness;
-use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply, StateQuery};
 
 /// The transactional id.
 pub(super) const ID: &str = "a";
@@ -291,7 +292,7 @@ impl Play {
             }
             self.wait(1_000);
             let Ok(Reply::Txns(txns)) = self.ask(|harness| {
-                harness.send(Command::Query(StateQuery::Txns(vec![crate::runtime::harness::requests::id(ID)])))
+                harness.send(Command::Query(StateQuery::Txns(vec![oncelog_runtime::harness::requests::id(ID)])))
             }) else {
                 panic!("DescribeTransactions");
             };

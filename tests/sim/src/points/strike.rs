@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::store::faults::{Change, DiskFault, Operation, Rule};
-use crate::store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 /// The kind of crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,14 +2,15 @@
 //!
 //! A restore takes back the promises that were made after its backup. All others must hold, and so must every later one.
 
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::restored;
+
 use super::Run;
 use crate::cluster::BucketCopy;
 use crate::dice::Dice;
 use crate::history::Promises;
 use crate::reader::Readers;
 use crate::sizes::small_disk;
-use crate::store::mem_disk::{MemDisk, PowerCut};
-use crate::store::restored;
 
 /// How many backups a run keeps. Each can be restored any number of times.
 const KEPT: usize = 2;

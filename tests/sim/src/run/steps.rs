@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use oncelog_engine::PartitionId;
+use oncelog_runtime::messages::PartitionMessage;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal::FILES;
+
 use super::Run;
 use crate::edge::is_large;
-use crate::engine::PartitionId;
-use crate::runtime::messages::PartitionMessage;
-use crate::store::disk::Disk;
-use crate::store::journal::FILES;
 
 /// The interval, in steps, at which the writer gets the entries that no request waits for.
 const LAZY: u64 = 40;

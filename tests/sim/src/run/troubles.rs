@@ -1,14 +1,15 @@
 //! Injects disk faults, crashes and restarts.
 
+use oncelog_engine::PartitionId;
+use oncelog_runtime::harness::flushes::is_journal_full;
+use oncelog_runtime::harness::invariants;
+use oncelog_runtime::messages::{Outgoing, PartitionMessage};
+use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+
 use super::Run;
 use crate::checks::after_start;
 use crate::cluster::KILLED;
-use crate::engine::PartitionId;
-use crate::runtime::harness::flushes::is_journal_full;
-use crate::runtime::harness::invariants;
-use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::swarm::JOURNAL_BYTES;
 
 impl Run {

@@ -1,15 +1,16 @@
 //! A broker under one fault. It is restarted whenever it ends, and the fault passes after a while.
 
+use oncelog_engine::{Refusal, ReplyTo};
+use oncelog_runtime::harness::build::HarnessOptions;
+use oncelog_runtime::harness::{Db, Harness};
+use oncelog_runtime::messages::Reply;
+use oncelog_store::faults::DiskFaults;
+use oncelog_store::mem_disk::MemDisk;
+
 use super::fault::Fault;
-use crate::engine::{Refusal, ReplyTo};
 use crate::points::is_retriable;
 use crate::run::mount;
-use crate::runtime::harness::build::HarnessOptions;
-use crate::runtime::harness::{Db, Harness};
-use crate::runtime::messages::Reply;
 use crate::sizes::small_options;
-use crate::store::faults::DiskFaults;
-use crate::store::mem_disk::MemDisk;
 
 /// How long a fault lasts. A parked marker is deferred within this time.
 const FAULT_MS: i64 = 7_000;

@@ -4,20 +4,21 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::{at, committed_of, split};
+use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
+use oncelog_runtime::partition::published::Availability;
+use oncelog_store::StoreError;
+use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
+
 use super::broker::{Broker, PAUSE_MS, PAUSES_MAX};
-use crate::engine::batch::Header;
-use crate::engine::batch::contents::Contents;
-use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::catalog::CreateTopic;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
-use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::{at, committed_of, split};
-use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
-use crate::runtime::partition::published::Availability;
 use crate::sizes::small_disk;
-use crate::store::StoreError;
-use crate::store::log::{LogRead, ReadMode, ReadOutcome};
 
 const ID: &str = "a";
 const GROUP: &str = "g";

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
 
 /// The calls that need a new file descriptor. When there is none, they all fail.
 const OPENING: [Operation; 3] = [Operation::Open, Operation::Create, Operation::List];

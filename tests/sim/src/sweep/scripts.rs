@@ -3,20 +3,21 @@
 use std::path::Path;
 use std::time::Duration;
 
+use oncelog_engine::Outcome::{Abort, Commit};
+use oncelog_engine::compaction::Compaction;
+use oncelog_engine::log::Retention;
+use oncelog_engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
+use oncelog_runtime::backup::BackupFiles;
+use oncelog_runtime::compaction::{Job, JobStep};
+use oncelog_runtime::harness::invariants::{all_idle, nothing_hangs};
+use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::PassLimits;
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+
 use super::Script;
 use super::broker::{Broker, PAUSE_MS, PAUSES_MAX};
 use super::client::Client;
-use crate::engine::Outcome::{Abort, Commit};
-use crate::engine::compaction::Compaction;
-use crate::engine::log::Retention;
-use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
-use crate::runtime::backup::BackupFiles;
-use crate::runtime::compaction::{Job, JobStep};
-use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
-use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
-use crate::store::disk::Disk;
-use crate::store::log::PassLimits;
-use crate::store::mem_disk::{MemDisk, PowerCut};
 
 /// A record that goes through the journal, and one that is flushed in its segment. Two large ones fill a segment.
 const SMALL: usize = 20;

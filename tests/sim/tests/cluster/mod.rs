@@ -1,10 +1,11 @@
 //! Cluster mode: fresh seeds of each simulation, a take-over after every entry, and the known bugs.
 
-use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule, signs};
-use oncelog_sim::known_bugs::{
-    Bug, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS, OF_CLUSTER_FILES,
+use oncelog_engine::known_bugs::Bug;
+use oncelog_sim::bugs::{
+    OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS, OF_CLUSTER_FILES,
     OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
 };
+use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule, signs};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
 use oncelog_sim::{compaction, points};

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_sim::sizes::small_disk;
-use oncelog_sim::store::StoreError;
-use oncelog_sim::store::disk::Disk;
-use oncelog_sim::store::journal;
-use oncelog_sim::store::mem_disk::{MemDisk, PowerCut};
-use oncelog_sim::store::meta::Meta;
-use oncelog_sim::store::space::{Space, SpaceLimits};
 use oncelog_sim::vfs;
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal;
+use oncelog_store::mem_disk::{MemDisk, PowerCut};
+use oncelog_store::meta::Meta;
+use oncelog_store::space::{Space, SpaceLimits};
 
 /// Returns the cluster id that the directory has afterwards.
 fn start(disk: &MemDisk, cluster_id: &str, journal_id: u64) -> Result<String, StoreError> {

@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_sim::engine::PartitionId;
-use oncelog_sim::engine::coordinator::offsets::StoredOffset;
-use oncelog_sim::engine::coordinator::rows::{RowKey, RowValue, Rows};
-use oncelog_sim::engine::txn::ConsumerOffset;
+use oncelog_engine::PartitionId;
+use oncelog_engine::coordinator::offsets::StoredOffset;
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::txn::ConsumerOffset;
 use oncelog_sim::sizes::small_disk;
-use oncelog_sim::store::disk::Disk;
-use oncelog_sim::store::journal;
-use oncelog_sim::store::mem_disk::MemDisk;
-use oncelog_sim::store::meta::{CoordinatorStore, Meta, StoreWithReserve};
-use oncelog_sim::store::space::{Space, SpaceLimits};
 use oncelog_sim::vfs;
+use oncelog_store::disk::Disk;
+use oncelog_store::journal;
+use oncelog_store::mem_disk::MemDisk;
+use oncelog_store::meta::{CoordinatorStore, Meta, StoreWithReserve};
+use oncelog_store::space::{Space, SpaceLimits};
 
 const PARTS: i64 = 3_000;
 

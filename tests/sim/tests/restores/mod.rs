@@ -1,7 +1,8 @@
 //! Restores under living clients. Fresh seeds have them too, so this shows that they happen, and that their bugs are found.
 
+use oncelog_engine::known_bugs::Bug;
+use oncelog_sim::bugs::OF_RESTORES;
 use oncelog_sim::compaction;
-use oncelog_sim::known_bugs::{Bug, OF_RESTORES};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
 

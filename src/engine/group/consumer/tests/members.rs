@@ -1,9 +1,9 @@
 //! Members of the consumer protocol.
 
 use super::*;
-use crate::engine::coordinator::CoordinatorLimits;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::txn::ConsumerOffset;
+use crate::coordinator::CoordinatorLimits;
+use crate::coordinator::offsets::OffsetLookup;
+use crate::txn::ConsumerOffset;
 
 /// Returns a group in which `a` has been told to give up `t1`, which `b` waits for.
 fn revoking() -> Bench {

@@ -1,7 +1,7 @@
 //! Migration, and classic members in a group of the consumer protocol.
 
 use super::*;
-use crate::engine::group::{GroupType, LeavingMember};
+use crate::group::{GroupType, LeavingMember};
 
 impl Bench {
     /// Returns the reply as a generation, as partitions, as "ok", as an error, or as "parked".

@@ -10,15 +10,15 @@ mod random;
 use bytes::Bytes;
 
 use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
-use crate::engine::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication, Topic};
-use crate::engine::coordinator::groups::GroupEffects;
-use crate::engine::coordinator::recover::LoadedRows;
-use crate::engine::coordinator::rows::{RowKey, RowValue};
-use crate::engine::coordinator::{CoordinatorState, Timer};
-use crate::engine::group::{
+use crate::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication, Topic};
+use crate::coordinator::groups::GroupEffects;
+use crate::coordinator::recover::LoadedRows;
+use crate::coordinator::rows::{RowKey, RowValue};
+use crate::coordinator::{CoordinatorState, Timer};
+use crate::group::{
     AnyGroup, DepartureReason, GroupConfig, GroupReply, GroupRow, JoinRequest, JoinVersion, SyncRequest,
 };
-use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId};
+use crate::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId};
 
 const SESSION_MS: i32 = 45_000;
 const REBALANCE_MS: i32 = 20_000;
@@ -30,7 +30,7 @@ const CONFIG: GroupConfig = GroupConfig {
     max_size: 8,
     consumer_session_timeout_ms: SESSION_MS,
     consumer_heartbeat_interval_ms: 5_000,
-    tuning: crate::engine::group::GroupTuning::DEFAULT,
+    tuning: crate::group::GroupTuning::DEFAULT,
 };
 
 /// A SplitMix64 generator, so that a seed determines the whole history.
@@ -292,7 +292,7 @@ impl Bench {
         self.ask(|state, to, now| state.join(&group(), join, to, &CONFIG, now))
     }
 
-    fn sync(&mut self, claim: MemberClaim, assignments: Vec<(crate::engine::MemberId, Bytes)>) -> ReplyTo {
+    fn sync(&mut self, claim: MemberClaim, assignments: Vec<(crate::MemberId, Bytes)>) -> ReplyTo {
         let sync = SyncRequest { claim, protocol_type: None, protocol: None, assignments };
         self.ask(|state, to, now| state.sync(&group(), &sync, to, now))
     }

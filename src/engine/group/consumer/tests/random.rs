@@ -5,8 +5,8 @@
 
 use super::super::embedded;
 use super::*;
-use crate::engine::group::{GroupType, JoinReply, LeavingMember};
-use crate::engine::{InstanceId, MemberId};
+use crate::group::{GroupType, JoinReply, LeavingMember};
+use crate::{InstanceId, MemberId};
 
 /// No name is used twice, because the classic protocol cannot tell a topic from an earlier one of the same name.
 const TOPICS: [&str; 5] = ["t", "u", "v", "w", "x"];

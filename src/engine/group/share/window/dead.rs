@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{RecordState, Window, finished, length};
-use crate::engine::{Offset, PartitionId, Producer};
+use crate::{Offset, PartitionId, Producer};
 
 /// How many ranges a window remembers for operators.
 const REMEMBERED_RUNS: usize = 8;
@@ -44,7 +44,7 @@ impl DeadRun {
     }
 
     /// Appends a run, and joins it with the last one if it continues that.
-    pub(in crate::engine) fn push(self, runs: &mut Vec<Self>) {
+    pub fn push(self, runs: &mut Vec<Self>) {
         match runs.last_mut() {
             Some(last)
                 if (last.offsets.end, last.deliveries, last.cause)

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{GivenUp, RecordState, Window, length};
-use crate::engine::{MemberId, Offset};
+use crate::{MemberId, Offset};
 
 /// Records that a member holds.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! Small logs whose batches after compaction are known.
 
+use oncelog_engine::Outcome::{Abort, Commit};
+
 use super::Act::{End, Roll, Wait};
 use super::*;
-use crate::engine::Outcome::{Abort, Commit};
 
 const PASS: Act = Act::Compact(1 << 16);
 const EXPIRE: Act = Wait(RETENTION_MS);
@@ -146,10 +147,10 @@ fn gaps_are_damage_unless_compaction_made_them() {
     assert!(log.damage(&cut).iter().any(|finding| finding.path == second));
 
     // Without its progress file a compacted log is served as before, and the next pass writes the file again.
-    crate::store::disk::Disk::remove(&log.rig.disk, &Path::new(DIR).join(PROGRESS_FILE)).unwrap();
+    crate::disk::Disk::remove(&log.rig.disk, &Path::new(DIR).join(PROGRESS_FILE)).unwrap();
     assert_eq!(log.damage(&log.rig.disk), [], "the segment has a list of its gaps");
     let unlisted = log.rig.disk.killed();
-    crate::store::disk::Disk::remove(&unlisted, &Path::new(DIR).join(format!("{:020}.gaps", 0))).unwrap();
+    crate::disk::Disk::remove(&unlisted, &Path::new(DIR).join(format!("{:020}.gaps", 0))).unwrap();
     assert_ne!(log.damage(&unlisted), []);
     log.play(&Act::Restart(true));
     log.play(&PASS);
@@ -163,7 +164,7 @@ fn a_lost_or_shortened_compacted_segment_is_damage() {
     let spans = log.rig.log.extents();
     let second = Path::new(DIR).join(format!("{:020}.log", spans[1].base));
     let (lost, short) = (log.rig.disk.killed(), log.rig.disk.killed());
-    crate::store::disk::Disk::remove(&lost, &second).unwrap();
+    crate::disk::Disk::remove(&lost, &second).unwrap();
     short.damage(&second, |bytes| bytes.truncate(bytes.len() - split(bytes).last().unwrap().len())).unwrap();
     for disk in [lost, short] {
         assert!(matches!(log.rig.reopened(&disk, 0), Err(StoreError::Damaged(_))));

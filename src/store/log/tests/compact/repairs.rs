@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use oncelog_engine::SortedSet;
+
 use super::*;
-use crate::engine::SortedSet;
-use crate::store::disk::Disk;
-use crate::store::log::repair::{self, LogState, Losses, MendKind};
+use crate::disk::Disk;
+use crate::log::repair::{self, LogState, Losses, MendKind};
 
 /// Returns a log with thinned batches, gaps and markers, and its files from before the last compaction.
 fn compacted(has_lists: bool) -> (Compacted, MemDisk) {

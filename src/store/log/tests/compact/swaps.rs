@@ -1,8 +1,8 @@
 //! Interrupts compaction at every change that it makes to the disk, and lets other work meet a swap.
 
 use super::*;
-use crate::store::faults::{DiskFault, Operation, Rule};
-use crate::store::mem_disk::PowerCut;
+use crate::faults::{DiskFault, Operation, Rule};
+use crate::mem_disk::PowerCut;
 
 /// A log that was compacted once, and whose next pass merges segments, drops aborted records and removes tombstones.
 fn due() -> Compacted {

@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use oncelog_cluster::memory::BucketFault;
+use oncelog_cluster::{Bucket, Fenced, Finished, Rescue, RescueUse, RestoreRequest, Restored, Writer, restore};
+use oncelog_store::StoreError;
+
 use super::{Model, State, state_of};
 use crate::cluster::{Cluster, ID};
-use crate::store::StoreError;
-use crate::store::cluster::memory::BucketFault;
-use crate::store::cluster::{Bucket, Fenced, Finished, Rescue, RescueUse, RestoreRequest, Restored, Writer, restore};
 
 #[derive(Default)]
 pub(super) struct Rescues {

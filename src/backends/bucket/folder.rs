@@ -1,0 +1,207 @@
+//! A folder as the bucket, for a shared volume and for tests.
+
+#![expect(clippy::disallowed_methods, reason = "these files are the bucket, not the broker's disk")]
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::ops::{ControlFlow, Range};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use percent_encoding::percent_decode_str;
+
+use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
+
+use super::check_name;
+
+/// The folder itself is never created: if it is missing, its volume probably is too.
+pub(super) struct Folder(PathBuf);
+
+/// Returns `None` if the path does not exist.
+fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The other errors are those of a shared volume whose server is away.
+fn outage_of(error: &io::Error) -> Outage {
+    use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    let is_lasting = [PermissionDenied, ReadOnlyFilesystem, StorageFull, QuotaExceeded].contains(&error.kind());
+    if is_lasting { Outage::Lasting } else { Outage::Unreachable }
+}
+
+/// Yields the entries of a directory with their names, except unfinished objects and the file system's own.
+fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if !name.starts_with('.') && name != "lost+found" {
+            found.push((name, entry));
+        }
+    }
+    Ok(found)
+}
+
+type Visit<'a> = &'a mut dyn FnMut(Listed) -> ControlFlow<()>;
+
+/// Returns the device and the inode of a directory, or `None` if there is none.
+fn identity(directory: &Path) -> io::Result<Option<(u64, u64)>> {
+    Ok(if_present(fs::metadata(directory))?.filter(fs::Metadata::is_dir).map(|found| (found.dev(), found.ino())))
+}
+
+/// Visits the objects below a directory, whose names get `prefix` in front. An object may be deleted meanwhile. But
+/// nothing here removes a directory, and one that disappears would leave the listing cut short.
+fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlFlow<()>> {
+    let before = identity(directory)?;
+    for (name, entry) in entries(directory)? {
+        let flow = match if_present(entry.metadata())? {
+            Some(found) if found.is_dir() => walk(&entry.path(), &format!("{prefix}{name}/"), visit)?,
+            Some(found) => visit(Listed { name: format!("{prefix}{name}"), bytes: found.len() }),
+            None => ControlFlow::Continue(()),
+        };
+        if flow.is_break() {
+            return Ok(flow);
+        }
+    }
+    if identity(directory)? != before {
+        return Err(io::Error::other("a directory was moved or removed during the listing"));
+    }
+    Ok(ControlFlow::Continue(()))
+}
+
+impl Folder {
+    pub(super) fn new(path: &str) -> Result<Self, String> {
+        let path = percent_decode_str(path).decode_utf8().ok().filter(|path| path.starts_with('/'));
+        let path = path.ok_or("a folder in cluster.bucket needs three slashes, as in file:///var/lib/bucket")?;
+        Ok(Self(PathBuf::from(&*path)))
+    }
+
+    /// Looks for the folder before and afterwards, so that its absence never passes for that of an object.
+    fn call<T>(&self, action: &str, work: impl FnOnce() -> io::Result<T>) -> Result<T, Unavailable> {
+        let folder = self.0.display();
+        let failed = |error: io::Error| {
+            let cause = error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase();
+            let why = format!("the folder {folder} in cluster.bucket cannot be {action}: {cause}");
+            Unavailable { why, outage: outage_of(&error) }
+        };
+        let absent =
+            || Unavailable::new(format!("the folder {folder} does not exist: create it, or correct cluster.bucket"));
+        let before = identity(&self.0).map_err(failed)?.ok_or_else(absent)?;
+        let done = work();
+        if identity(&self.0).map_err(failed)?.ok_or_else(absent)? != before {
+            return Err(failed(io::Error::other("its volume was mounted or unmounted meanwhile")));
+        }
+        done.map_err(failed)
+    }
+
+    /// An object appears whole or not at all. Every directory above it is flushed, because another thread may have created
+    /// one without having flushed it yet.
+    fn write(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let mut directories = vec![self.0.clone()];
+        let mut directory = self.0.clone();
+        for part in Path::new(name).parent().into_iter().flatten() {
+            directory.push(part);
+            match fs::create_dir(&directory) {
+                Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
+                Ok(()) | Err(_) => directories.push(directory.clone()),
+            }
+        }
+        let unfinished = directory.join(format!(".{}", uuid::Uuid::new_v4()));
+        let mut file = File::create_new(&unfinished)?;
+        let stored = file.write_all(bytes).and_then(|()| file.sync_all());
+        if let Err(error) = stored.and_then(|()| fs::rename(&unfinished, self.0.join(name))) {
+            return fs::remove_file(&unfinished).and(Err(error));
+        }
+        directories.iter().rev().try_for_each(|directory| File::open(directory)?.sync_all())
+    }
+
+    fn read(&self, name: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
+        let Some(file) = if_present(File::open(self.0.join(name)))? else { return Ok(None) };
+        let (found, range) = (file.metadata()?, range.unwrap_or(0..u64::MAX));
+        if found.is_dir() {
+            return Ok(None);
+        }
+        let length = range.end.min(found.len()).saturating_sub(range.start);
+        let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+        file.read_exact_at(&mut bytes, range.start)?;
+        Ok(Some(bytes.into()))
+    }
+}
+
+impl Objects for Folder {
+    fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
+        check_name(name)?;
+        self.call("written", || self.write(name, &bytes))
+    }
+
+    fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
+        check_name(name)?;
+        self.call("read", || self.read(name, range))
+    }
+
+    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+        check_name(folder)?;
+        let mut listed = Vec::new();
+        let mut keep = |object| {
+            listed.push(object);
+            ControlFlow::Continue(())
+        };
+        let directory = self.0.join(folder);
+        self.call("listed", || match identity(&directory)? {
+            Some(_) => walk(&directory, "", &mut keep).map(drop),
+            None => Ok(()),
+        })?;
+        listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        Ok(listed)
+    }
+
+    fn folders(&self) -> Result<Vec<String>, Unavailable> {
+        self.call("listed", || {
+            let mut names = Vec::new();
+            for (name, entry) in entries(&self.0)? {
+                let is_directory = identity(&entry.path())?.is_some();
+                if is_directory && walk(&entry.path(), "", &mut |_| ControlFlow::Break(()))?.is_break() {
+                    names.push(name);
+                }
+            }
+            names.sort_unstable();
+            Ok(names)
+        })
+    }
+
+    /// A deletion is not flushed. An object that comes back after a crash is garbage, and is collected again.
+    fn delete(&self, names: &[String]) -> Result<(), Unavailable> {
+        names.iter().try_for_each(|name| check_name(name))?;
+        let remove = |name| if_present(fs::remove_file(self.0.join(name))).map(drop);
+        self.call("written", || names.iter().try_for_each(remove))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listing_during_which_a_directory_goes_away_is_an_error() {
+        for (moved, is_replaced) in [("mount", true), ("mount", false), ("mount/id", true), ("mount/id/data", true)] {
+            let root = tempfile::TempDir::new().unwrap();
+            let folder = Folder(root.path().join("mount"));
+            fs::create_dir(&folder.0).unwrap();
+            folder.put("id/data/1", Bytes::new()).unwrap();
+            let moved = root.path().join(moved);
+            let mut move_away = |_| {
+                fs::rename(&moved, root.path().join("away")).unwrap();
+                if is_replaced {
+                    fs::create_dir(&moved).unwrap();
+                }
+                ControlFlow::Continue(())
+            };
+            let listed = folder.call("listed", || walk(&folder.0.join("id/data"), "", &mut move_away).map(drop));
+            assert!(listed.is_err(), "{moved:?}");
+        }
+    }
+}

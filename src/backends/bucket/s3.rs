@@ -1,0 +1,183 @@
+//! The calls of the bucket, on S3.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use object_store::aws::AmazonS3;
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
+use object_store::path::Path;
+use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
+use tokio::runtime::{Builder, Handle, Runtime};
+
+use oncelog_cluster::backend::{Listed, Objects, Unavailable};
+
+use super::failure::Failure;
+use super::{Credentials, check_name};
+
+/// A caller signs its request and gathers the answer on its own thread. The runtime's one thread moves the bytes.
+pub(super) struct S3 {
+    store: AmazonS3,
+    prefix: Path,
+    /// The beginning of a sentence about the bucket.
+    title: String,
+    credentials: Credentials,
+    handle: Handle,
+    runtime: Option<Runtime>,
+}
+
+impl From<object_store::Error> for Failure {
+    fn from(error: object_store::Error) -> Self {
+        Self::of_library(&error)
+    }
+}
+
+impl S3 {
+    pub(super) fn new(store: AmazonS3, prefix: Path, title: String, credentials: Credentials) -> Result<Self, String> {
+        let mut builder = Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).max_blocking_threads(4).thread_name("bucket").enable_all().build();
+        let runtime = runtime.map_err(|error| format!("the thread for the bucket cannot be started: {error}"))?;
+        Ok(Self { store, prefix, title, credentials, handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+
+    fn call<T>(&self, action: &str, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Unavailable> {
+        self.fetch_keys()?;
+        let done = self.handle.block_on(work);
+        done.map_err(|failure| Unavailable {
+            why: format!("{} {}", self.title, failure.predicate(action)),
+            outage: failure.outage(),
+        })
+    }
+
+    /// The library keeps the keys until they expire. Asking for them first keeps their errors apart from the bucket's.
+    fn fetch_keys(&self) -> Result<(), Unavailable> {
+        let Err(error) = self.handle.block_on(self.store.credentials().get_credential()) else { return Ok(()) };
+        let source = if self.credentials == Credentials::WebIdentity { "token service" } else { "metadata service" };
+        let failure = Failure::of_library(&error);
+        let outage = failure.outage();
+        let cause = match failure {
+            // The library tells its own errors apart only by their text.
+            Failure::NotS3 if error.to_string().contains("token file") => "the token file cannot be read".to_owned(),
+            Failure::NotS3 => format!("the {source} gave an answer without keys"),
+            failure @ (Failure::UnknownHost
+            | Failure::Unreachable(_)
+            | Failure::Closed
+            | Failure::Silent
+            | Failure::CutShort
+            | Failure::Tls(_)
+            | Failure::Refused(_)) => format!("the {source} {failure}"),
+        };
+        Err(Unavailable {
+            why: format!("cluster.bucket_credentials gives no keys for the bucket, because {cause}"),
+            outage,
+        })
+    }
+
+    fn path(&self, name: &str) -> Result<Path, Unavailable> {
+        check_name(name)?;
+        let path = Path::parse(format!("{}/{name}", self.prefix));
+        path.map_err(|_| Unavailable::lasting(format!("{name:?} is not a valid name in the bucket")))
+    }
+
+    async fn read(&self, path: &Path, range: Option<Range<u64>>) -> Result<Option<Bytes>, Failure> {
+        // HTTP has no empty range, and the caller must still learn whether the object exists.
+        let is_empty = range.as_ref().is_some_and(Range::is_empty);
+        let range = if is_empty { Some(0..1) } else { range };
+        match self.store.get_opts(path, GetOptions::new().with_range(range)).await.map_err(Failure::from) {
+            Ok(_) if is_empty => Ok(Some(Bytes::new())),
+            Ok(found) => Ok(Some(found.bytes().await?)),
+            Err(failure) if failure.has_code("InvalidRange") => Ok(Some(Bytes::new())),
+            // Some servers say this of a missing bucket too, which a listing reveals.
+            Err(failure) if failure.has_code("NoSuchKey") => self.probe(path).await.map(|()| None),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    async fn probe(&self, path: &Path) -> Result<(), Failure> {
+        let options = PaginatedListOptions { max_keys: Some(1), ..PaginatedListOptions::default() };
+        Ok(self.store.list_paginated(Some(path.as_ref()), options).await.map(drop)?)
+    }
+
+    /// A server with real directories goes on listing one after its last object is deleted.
+    async fn has_objects(&self, folder: &Path) -> Result<bool, Failure> {
+        let mut found = self.store.list(Some(folder));
+        while let Some(object) = found.try_next().await? {
+            if below(folder, &object.location).is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Some servers report an object that does not exist, and the library passes on the code only as text.
+    async fn remove(&self, paths: Vec<Path>) -> Result<(), Failure> {
+        let mut outcomes = self.store.delete_stream(stream::iter(paths).map(Ok).boxed());
+        while let Some(outcome) = outcomes.next().await {
+            if let Some(error) = outcome.err().filter(|error| !error.to_string().contains("NoSuchKey")) {
+                return Err(error.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the part of `path` below `folder`.
+fn below<'a>(folder: &Path, path: &'a Path) -> Option<&'a str> {
+    let rest = path.as_ref().strip_prefix(folder.as_ref())?;
+    if folder.as_ref().is_empty() { Some(rest) } else { rest.strip_prefix('/') }
+}
+
+impl Objects for S3 {
+    fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
+        let path = self.path(name)?;
+        self.call("write objects", async { Ok(self.store.put(&path, bytes.into()).await.map(drop)?) })
+    }
+
+    fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
+        let path = self.path(name)?;
+        self.call("read and list objects", self.read(&path, range))
+    }
+
+    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+        let folder = self.path(folder)?;
+        self.call("list objects", async {
+            let (mut found, mut listed) = (self.store.list(Some(&folder)), Vec::new());
+            while let Some(object) = found.try_next().await? {
+                let name = below(&folder, &object.location);
+                listed.extend(name.map(|name| Listed { name: name.to_owned(), bytes: object.size }));
+            }
+            listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+            Ok(listed)
+        })
+    }
+
+    fn folders(&self) -> Result<Vec<String>, Unavailable> {
+        self.call("list objects", async {
+            let mut names = Vec::new();
+            for folder in self.store.list_with_delimiter(Some(&self.prefix)).await?.common_prefixes {
+                let is_used = self.has_objects(&folder).await?;
+                names.extend(below(&self.prefix, &folder).filter(|_| is_used).map(str::to_owned));
+            }
+            names.sort_unstable();
+            Ok(names)
+        })
+    }
+
+    fn delete(&self, names: &[String]) -> Result<(), Unavailable> {
+        // One request takes a thousand names. The library would send twenty such requests at once.
+        for names in names.chunks(1_000) {
+            let paths = names.iter().map(|name| self.path(name)).collect::<Result<Vec<_>, _>>()?;
+            self.call("delete objects", self.remove(paths))?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for S3 {
+    /// A plain drop of the runtime would wait for a name lookup that hangs, and would panic in async code.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

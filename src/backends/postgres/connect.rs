@@ -1,0 +1,209 @@
+//! Opens a connection, and connects again after every failure. `primary.rs` chooses the server.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpStream, UnixStream, lookup_host};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::{Instant, timeout};
+use tokio_postgres::config::{SslMode, SslNegotiation};
+use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
+use tokio_postgres::{Config, NoTls};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use oncelog_cluster::backend::Unavailable;
+
+use super::address::{Address, Host, TlsMode};
+use super::failure::Failure;
+use super::primary::{self, Chosen, Wanted};
+use super::session::{Connection, PATIENCE, Server, Session, Socket, Watched};
+use super::sql::{OLDEST_SERVER, SET_UP};
+
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+
+/// The least time between two checks or two comparisons of the servers.
+const CHECK_PAUSE: Duration = Duration::from_secs(2);
+
+pub(super) struct Connector {
+    address: Arc<Address>,
+    chosen: Arc<Chosen>,
+    connection: Option<Connection>,
+    /// When the server was last checked, or connected to.
+    checked_at: Option<Instant>,
+    compared_at: Option<Instant>,
+    runtime: Option<Runtime>,
+}
+
+impl Connector {
+    pub(super) fn new(address: Arc<Address>, chosen: Arc<Chosen>) -> Self {
+        Self { address, chosen, connection: None, checked_at: None, compared_at: None, runtime: None }
+    }
+
+    /// Runs `work` on the calling thread. Any failure closes the connection. A change of the server is a failure too,
+    /// because only then does the caller find out what the new one has.
+    pub(super) fn call<T>(
+        &mut self,
+        wanted: Wanted,
+        work: impl AsyncFnOnce(&mut Session) -> Result<T, Failure>,
+    ) -> Result<T, Unavailable> {
+        if self.connection.as_ref().is_some_and(|connection| !self.chosen.is(&connection.session.server)) {
+            return Err(self.give_up(&Failure::LeftBehind));
+        }
+        let (runtime, connection) = self.connected(wanted)?;
+        runtime.block_on(connection.run(work)).map_err(|failure| self.give_up(&failure))
+    }
+
+    /// Looks for a better server if the connected one completes no commit. A connection that only reads, or whose commits
+    /// do not wait, would never notice that.
+    pub(super) fn check_server(&mut self) -> Result<(), Unavailable> {
+        if self.checked_at.is_none_or(|at| at.elapsed() < CHECK_PAUSE) {
+            return Ok(());
+        }
+        if self.call(Wanted::Writable, primary::is_stalled)? {
+            self.choose_again();
+        }
+        self.checked_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Call this before a take-over. The journal may only look silent, because it goes on on another of the hosts.
+    pub(super) fn compare_hosts(&mut self) {
+        if self.address.hosts.len() > 1 && self.compared_at.is_none_or(|at| at.elapsed() >= CHECK_PAUSE) {
+            self.choose_again();
+            self.compared_at = Some(Instant::now());
+        }
+    }
+
+    pub(super) fn note_group(&self, number: i64) {
+        self.chosen.note_group(number);
+    }
+
+    /// If another server is better, the next call of every connection fails.
+    fn choose_again(&self) {
+        let (Some(runtime), Some(_)) = (&self.runtime, &self.connection) else { return };
+        if let Err(why) = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, Wanted::Writable))) {
+            tracing::debug!(%why, "the connection stays with its server");
+        }
+    }
+
+    fn connected(&mut self, wanted: Wanted) -> Result<(&Runtime, &mut Connection), Unavailable> {
+        let runtime = match &mut self.runtime {
+            Some(runtime) => runtime,
+            none => none.insert(new_runtime()?),
+        };
+        let connection = match &mut self.connection {
+            Some(connection) => connection,
+            none => {
+                let found = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, wanted)))?;
+                self.checked_at = Some(Instant::now());
+                none.insert(found)
+            }
+        };
+        Ok((runtime, connection))
+    }
+
+    fn give_up(&mut self, failure: &Failure) -> Unavailable {
+        let host = self.connection.take().map(|connection| connection.session.server.host).unwrap_or_default();
+        Unavailable {
+            why: format!("the database at {host} {}", failure.predicate(self.address.name())),
+            outage: failure.outage(),
+        }
+    }
+}
+
+impl Drop for Connector {
+    /// A plain drop of the runtime would wait for a name lookup that hangs, and would panic in async code.
+    fn drop(&mut self) {
+        self.connection = None;
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+fn new_runtime() -> Result<Runtime, Unavailable> {
+    let runtime = Builder::new_current_thread().enable_all().max_blocking_threads(4).thread_name("database").build();
+    runtime.map_err(|error| Unavailable::lasting(format!("a connection to the database cannot be set up: {error}")))
+}
+
+/// Fails unless the server is a writable primary.
+pub(super) async fn set_up(session: &mut Session) -> Result<(), Failure> {
+    let version = &session.server.version;
+    let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
+    if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {
+        return Err(Failure::TooOld(version.clone()));
+    }
+    // A server may warn at the start of every connection, which says nothing about commits.
+    let row = session.message(SET_UP).await?.ok_or(Failure::NotPostgres)?;
+    session.server.started = row.try_get(2)?.unwrap_or_default().to_owned();
+    match (row.try_get(0)?, row.try_get(1)?) {
+        (Some("f"), Some("f")) => session.identity().await.map(drop),
+        (Some("f"), _) => Err(Failure::ReadOnly),
+        _ => Err(Failure::Standby),
+    }
+}
+
+pub(super) async fn open(address: &Address, host: &Host) -> Result<Connection, Failure> {
+    let socket = Watched { socket: dial(host).await?, has_moved: Arc::default() };
+    timeout(PATIENCE, negotiate(address, host, socket)).await.map_err(|_| Failure::Silent)?
+}
+
+/// Resolves the name each time, because a fail-over may have moved it.
+async fn dial(host: &Host) -> Result<Box<dyn Socket>, Failure> {
+    if host.is_local_socket() {
+        return Ok(Box::new(UnixStream::connect(format!("{}/.s.PGSQL.{}", host.name, host.port)).await?));
+    }
+    let Ok(Ok(found)) = timeout(PATIENCE, lookup_host((host.name.as_str(), host.port))).await else {
+        return Err(Failure::UnknownHost);
+    };
+    let found: Vec<SocketAddr> = found.collect();
+    let mut failure = Failure::UnknownHost;
+    for address in &found {
+        match timeout(PATIENCE / u32::try_from(found.len()).unwrap_or(u32::MAX), TcpStream::connect(address)).await {
+            Ok(Ok(socket)) => {
+                socket.set_nodelay(true)?;
+                return Ok(Box::new(socket));
+            }
+            Ok(Err(error)) => failure = error.into(),
+            Err(_) => failure = Failure::Silent,
+        }
+    }
+    Err(failure)
+}
+
+/// Asks for TLS here and not in the library, so that the CAs are needed only if the server offers it.
+async fn negotiate(address: &Address, host: &Host, mut socket: Watched) -> Result<Connection, Failure> {
+    let mut login = address.login.clone();
+    let mut answer = b'N';
+    if address.tls != TlsMode::Never && !host.is_local_socket() {
+        socket.write_all(&SSL_REQUEST).await?;
+        answer = socket.read_u8().await?;
+    }
+    match answer {
+        b'S' => {
+            let config = Arc::unwrap_or_clone(address.tls_config().map_err(Failure::NoCas)?);
+            let Ok(tls) = MakeTlsConnect::<Watched>::make_tls_connect(&mut MakeRustlsConnect::new(config), &host.name);
+            // With these, the library begins with the handshake.
+            sign_in(login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct), host, socket, tls).await
+        }
+        b'N' if address.tls == TlsMode::Always && !host.is_local_socket() => Err(Failure::NoTls),
+        b'N' => sign_in(login.ssl_mode(SslMode::Disable), host, socket, NoTls).await,
+        _ => Err(Failure::NotPostgres),
+    }
+}
+
+async fn sign_in<T>(login: &Config, host: &Host, socket: Watched, tls: T) -> Result<Connection, Failure>
+where
+    T: TlsConnect<Watched, Stream: Send + 'static>,
+{
+    let has_moved = Arc::clone(&socket.has_moved);
+    let (client, mut connection) = login.connect_raw(socket, tls).await?;
+    let version = connection.parameter("server_version").and_then(|text| text.split(' ').next()).unwrap_or_default();
+    let uses_tls = login.get_ssl_mode() == SslMode::Require;
+    let server = Server { host: host.to_string(), version: version.to_owned(), uses_tls, started: String::new() };
+    let session = Session { client, server, prepared: Vec::new(), has_notice: Arc::new(AtomicBool::new(false)) };
+    Ok(Connection { session, poll_message: Box::new(move |cx| connection.poll_message(cx)), has_moved })
+}

@@ -1,0 +1,202 @@
+//! One open connection, and the watch over its progress.
+
+use std::future::{Future, poll_fn};
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, sleep};
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, SimpleQueryRow, Statement};
+
+use oncelog_cluster::backend::Identity;
+
+use super::failure::Failure;
+use super::sql::{Query, SCHEMA_VERSION};
+
+/// How long a connection may be without progress. TCP's own timeouts miss a server that has stopped answering.
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+
+pub(super) type Parameters<'a> = &'a [&'a (dyn ToSql + Sync)];
+
+/// Moves the bytes of a connection, whatever its kind of TLS, and yields the server's notices.
+pub(super) type PollMessage =
+    Box<dyn FnMut(&mut Context<'_>) -> Poll<Option<Result<AsyncMessage, tokio_postgres::Error>>> + Send>;
+
+/// Dropping it closes the socket. No cancel request is sent, because that would make a commit visible that the standby lacks.
+pub(super) struct Connection {
+    pub(super) session: Session,
+    pub(super) poll_message: PollMessage,
+    pub(super) has_moved: Arc<AtomicBool>,
+}
+
+pub(super) struct Session {
+    pub(super) client: Client,
+    pub(super) server: Server,
+    pub(super) prepared: Vec<(Query, Statement)>,
+    pub(super) has_notice: Arc<AtomicBool>,
+}
+
+pub(super) struct Server {
+    pub(super) host: String,
+    pub(super) version: String,
+    pub(super) uses_tls: bool,
+    /// The time of its start, which tells servers apart even behind one name.
+    pub(super) started: String,
+}
+
+impl Connection {
+    /// Runs `work` while it moves the connection's bytes.
+    pub(super) async fn run<T>(
+        &mut self,
+        work: impl AsyncFnOnce(&mut Session) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let has_notice = Arc::clone(&self.session.has_notice);
+        let mut work = pin!(work(&mut self.session));
+        let mut silence = pin!(sleep(PATIENCE));
+        poll_fn(|cx| {
+            // This queues the request, so that it is sent in the same turn.
+            if let Poll::Ready(result) = work.as_mut().poll(cx) {
+                return Poll::Ready(result);
+            }
+            // A notice is recorded before the answer behind it is passed on.
+            let end = pump(&mut self.poll_message, &has_notice, cx);
+            match (work.as_mut().poll(cx), end) {
+                (Poll::Ready(result), _) => return Poll::Ready(result),
+                (Poll::Pending, Poll::Ready(failure)) => return Poll::Ready(Err(failure)),
+                (Poll::Pending, Poll::Pending) => {}
+            }
+            if self.has_moved.swap(false, Ordering::Relaxed) {
+                silence.as_mut().reset(Instant::now() + PATIENCE);
+            }
+            silence.as_mut().poll(cx).map(|()| Err(Failure::Silent))
+        })
+        .await
+    }
+}
+
+/// Is ready only when the connection has ended.
+fn pump(poll_message: &mut PollMessage, has_notice: &AtomicBool, cx: &mut Context<'_>) -> Poll<Failure> {
+    loop {
+        match std::task::ready!(poll_message(cx)) {
+            Some(Ok(_)) => has_notice.store(true, Ordering::Relaxed),
+            Some(Err(error)) => return Poll::Ready(error.into()),
+            None => return Poll::Ready(Failure::Socket(io::ErrorKind::UnexpectedEof.into())),
+        }
+    }
+}
+
+impl Session {
+    pub(super) async fn statement(&mut self, query: Query) -> Result<Statement, Failure> {
+        if let Some((_, statement)) = self.prepared.iter().find(|(prepared, _)| *prepared == query) {
+            return Ok(statement.clone());
+        }
+        let statement = Box::pin(self.client.prepare_typed(&query.text(), query.parameters())).await?;
+        self.prepared.push((query, statement.clone()));
+        Ok(statement)
+    }
+
+    pub(super) async fn rows(&mut self, query: Query, parameters: Parameters<'_>) -> Result<Vec<Row>, Failure> {
+        let statement = self.statement(query).await?;
+        Ok(self.client.query(&statement, parameters).await?)
+    }
+
+    pub(super) async fn one(&mut self, query: Query, parameters: Parameters<'_>) -> Result<Row, Failure> {
+        self.rows(query, parameters).await?.pop().ok_or(Failure::NotPostgres)
+    }
+
+    /// Returns the number of changed rows, once the server is ready for the next query and has not warned.
+    pub(super) async fn commit(&mut self, query: Query, parameters: Parameters<'_>) -> Result<u64, Failure> {
+        let statement = self.statement(query).await?;
+        self.has_notice.store(false, Ordering::Relaxed);
+        let rows = self.client.execute(&statement, parameters).await?;
+        self.unless_warned(rows)
+    }
+
+    /// Sends several statements, and returns the last row that they select.
+    pub(super) async fn message(&self, message: &str) -> Result<Option<SimpleQueryRow>, Failure> {
+        let row = |answer| if let SimpleQueryMessage::Row(row) = answer { Some(row) } else { None };
+        Ok(self.client.simple_query(message).await?.into_iter().rev().find_map(row))
+    }
+
+    /// Like `message`, but fails if the server warns.
+    pub(super) async fn commit_message(&self, message: &str) -> Result<Option<SimpleQueryRow>, Failure> {
+        self.has_notice.store(false, Ordering::Relaxed);
+        let row = self.message(message).await?;
+        self.unless_warned(row)
+    }
+
+    fn unless_warned<T>(&self, answer: T) -> Result<T, Failure> {
+        if self.has_notice.load(Ordering::Relaxed) { Err(Failure::Unconfirmed) } else { Ok(answer) }
+    }
+
+    /// Asks for the table first, so that an empty database does not fill the server's log with errors.
+    pub(super) async fn identity(&mut self) -> Result<Option<Identity>, Failure> {
+        if !self.one(Query::HasSchema, &[]).await?.try_get::<_, bool>(0)? {
+            return Ok(None);
+        }
+        let Some(row) = self.rows(Query::Identity, &[]).await?.pop() else { return Ok(None) };
+        match row.try_get(0)? {
+            SCHEMA_VERSION => Ok(Some(Identity { id: row.try_get(1)?, halted: row.try_get(2)? })),
+            version => Err(Failure::UnknownSchema(version)),
+        }
+    }
+}
+
+pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
+
+/// A socket that notes whenever bytes pass, so that a large group on a slow link is not taken for silence.
+pub(super) struct Watched {
+    pub(super) socket: Box<dyn Socket>,
+    pub(super) has_moved: Arc<AtomicBool>,
+}
+
+impl Watched {
+    fn note<T>(&self, polled: Poll<T>) -> Poll<T> {
+        if polled.is_ready() {
+            self.has_moved.store(true, Ordering::Relaxed);
+        }
+        polled
+    }
+}
+
+impl AsyncRead for Watched {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let polled = Pin::new(&mut self.socket).poll_read(cx, buf);
+        self.note(polled)
+    }
+}
+
+impl AsyncWrite for Watched {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        let polled = Pin::new(&mut self.socket).poll_write(cx, buf);
+        self.note(polled)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let polled = Pin::new(&mut self.socket).poll_write_vectored(cx, bufs);
+        self.note(polled)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.socket.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.socket).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.socket).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,19 @@
+//! AddOffsetsToTxn (T-231, T-232). The group does not have to exist.
+
+use oncelog_engine::txn::Addition;
+use oncelog_wire::transactions::AddOffsets;
+
+use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
+use super::service::Handled;
+use super::traces::TraceFact;
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let body = call.body();
+    let AddOffsets { transactional_id, producer, group } =
+        AddOffsets::read(call.version, &body).map_err(undecodable)?;
+    let id = call.transactional_id(transactional_id);
+    call.trace(TraceFact::Transaction(transactional_id));
+    call.trace(TraceFact::Producer(producer));
+    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Group(group.into()), call.client()).await;
+    Ok(Handled::of_body(AddOffsets::response(call.version, Codes::new(ctx, call).of(verdict.err()))))
+}

@@ -1,0 +1,273 @@
+//! The context of a handler, and the functions that decode a request, encode a response and choose error codes.
+
+use std::fmt::Display;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use parking_lot::Mutex;
+
+use oncelog_config::{Config, ListenerName};
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::{Refusal, SortedSet, TransactionalId};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::log_reads::Reserved;
+use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
+use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
+use oncelog_wire::{Api, codes};
+
+use super::lease::Wait;
+use super::rights::RightsCache;
+use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
+use super::traces::{Trace, TraceFact};
+
+/// The pause between the requests of a consumer for whose wait there is no memory.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// What a handler returns. It ends early with `?` if its request cannot be decoded.
+pub(super) type HandlerResult = Result<Handled, Close>;
+
+/// The reason why a request gets no response and its connection is closed.
+#[derive(Debug)]
+pub struct Close(pub(super) String);
+
+impl From<Close> for Handled {
+    fn from(Close(reason): Close) -> Self {
+        Self::Close(reason.into())
+    }
+}
+
+/// The state that all handlers share.
+pub struct Ctx {
+    pub broker: Arc<Broker>,
+    pub config: Arc<Config>,
+    /// The advertised host and port of each listener.
+    pub advertised: Vec<(ListenerName, String, u16)>,
+}
+
+impl Ctx {
+    /// Holds back an answer that a deposed leader could get wrong; see [`Broker::confirm_lead`].
+    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, Close> {
+        if self.broker.confirm_lead().await { Ok(answer) } else { Err(Close("the broker is stopping".to_owned())) }
+    }
+}
+
+/// One request that is being handled.
+pub struct Call {
+    pub api: Api,
+    pub version: i16,
+    pub client_id: Option<Arc<str>>,
+    pub peer: Arc<Peer>,
+    /// The request body, which keeps the whole frame alive.
+    body: Mutex<Bytes>,
+    trace: Option<Arc<dyn Trace>>,
+    pub(super) checked: RightsCache,
+}
+
+impl Call {
+    pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
+        let Incoming { api, version, client_id, body, .. } = request;
+        Self {
+            api,
+            version,
+            client_id,
+            peer: Arc::clone(peer),
+            body: Mutex::new(body),
+            trace: None,
+            checked: RightsCache::default(),
+        }
+    }
+
+    pub fn traced(self, trace: Arc<dyn Trace>) -> Self {
+        Self { trace: Some(trace), ..self }
+    }
+
+    /// Adds a fact to the request's trace, if it has one.
+    pub fn trace(&self, fact: TraceFact<'_>) {
+        if let Some(trace) = &self.trace {
+            trace.record(fact);
+        }
+    }
+
+    pub fn trace_end(&self, handled: &Handled) {
+        if let Some(trace) = &self.trace {
+            trace.responded(handled);
+        }
+    }
+
+    pub fn trace_partitions<'p>(&self, partitions: impl Iterator<Item = (&'p str, i32)>) {
+        if self.trace.is_some() {
+            partitions.for_each(|(topic, index)| self.trace(TraceFact::Partition { topic, index }));
+        }
+    }
+
+    /// Identifies the client, so that operators can see which one uses a transactional id.
+    pub(super) fn client(&self) -> Option<Arc<TxnClient>> {
+        let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
+        let first = self.peer.state.txn_client.get_or_init(new);
+        Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
+    }
+
+    pub(super) fn author(&self) -> Author {
+        Author::new(self.peer.principal.clone(), self.peer.address)
+    }
+
+    /// From now on, this client's commits are those of a consumer.
+    pub(super) fn count_as_consumer(&self, ctx: &Ctx) {
+        let add = || ctx.broker.consumers().add(self.peer.address.ip(), self.client_id.as_deref());
+        self.peer.state.consumer.get_or_init(add);
+    }
+
+    pub(super) fn transactional_id(&self, name: &str) -> TransactionalId {
+        if name.len() > MAX_REMEMBERED_ID_BYTES {
+            return name.into();
+        }
+        let first = self.peer.state.transactional_id.get_or_init(|| name.into());
+        if first.as_str() == name { first.clone() } else { name.into() }
+    }
+
+    /// Gives back the budgets that other requests queue for, if there is other memory for this one.
+    pub(super) fn begin_waiting(&self, wait: Wait) -> bool {
+        self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting(wait))
+    }
+
+    /// Reserves a [fair share](oncelog_runtime::log_reads::Reads::fair_share) of `wanted` bytes for records.
+    pub(super) async fn reserve_records(&self, ctx: &Ctx, wanted: usize) -> Reserved {
+        self.reserve_batch(ctx, ctx.broker.reads().fair_share(wanted)).await
+    }
+
+    /// Reserves exactly `bytes` for records, and gives back the budgets first if that takes a wait.
+    pub(super) async fn reserve_batch(&self, ctx: &Ctx, bytes: usize) -> Reserved {
+        if let Some(reserved) = ctx.broker.reads().try_reserve_exact(bytes) {
+            return reserved;
+        }
+        self.begin_waiting(Wait::Memory);
+        ctx.broker.reads().reserve_exact(bytes).await
+    }
+
+    /// Awaits a group's reply, which a rebalance may delay for minutes. The request gives up its frame at once, and its
+    /// budgets when the coordinator has taken it, because the group's memory is counted from then on.
+    pub(super) async fn parked<T>(&self, ctx: &Ctx, reply: impl Future<Output = T>) -> T {
+        *self.body.lock() = Bytes::new();
+        let (mut reply, lease) = (pin!(reply), self.peer.state.lease.lock().upgrade());
+        if lease.as_ref().is_some_and(|lease| !lease.is_small()) {
+            tokio::select! {
+                biased;
+                reply = &mut reply => return reply,
+                // The coordinator answers this after it has handled all that was sent before.
+                _ = ctx.broker.describe_txns(Vec::new()) => {}
+            }
+        }
+        if let Some(lease) = lease {
+            lease.release();
+        }
+        reply.await
+    }
+
+    pub fn body(&self) -> Bytes {
+        self.body.lock().clone()
+    }
+
+    /// Whether a consumer may wait for records. If not, it must be answered now, and its next request stays in the socket
+    /// for a moment.
+    pub(super) fn may_wait(&self, max_wait: Duration) -> bool {
+        let may_wait = self.begin_waiting(Wait::Records);
+        if !may_wait {
+            self.peer.state.mute.extend(i32::try_from(max_wait.min(POLL_INTERVAL).as_millis()).unwrap_or(0));
+        }
+        may_wait
+    }
+
+    /// Decodes the body, which has passed the guard.
+    pub fn decode<M: Decodable>(&self) -> Result<M, Close> {
+        if is_rewritten(self.api, self.version) {
+            return self.decode_rewritten().map(|(message, _)| message);
+        }
+        self.decode_as(self.version)
+    }
+
+    /// Decodes a version that the codec lacks as the one before it. Also returns the flags that the version has added.
+    pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Close> {
+        let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body()).map_err(undecodable)?;
+        Ok((M::decode(&mut body, self.version - 1).map_err(undecodable)?, flags))
+    }
+
+    /// Decodes the body as an earlier version that has the same fields.
+    pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Close> {
+        M::decode(&mut self.body(), version).map_err(undecodable)
+    }
+
+    pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
+        let mut body = BytesMut::with_capacity(USUAL_RESPONSE_BYTES);
+        message.encode(&mut body, self.version).map_err(|error| unencodable(&error))?;
+        Ok(Handled::of_body(body.into()))
+    }
+
+    /// Returns the error code for a refusal in this API and version, without counting it.
+    pub fn code(&self, refusal: Refusal) -> i16 {
+        codes::code_for(self.api, self.version, refusal)
+    }
+}
+
+pub(super) fn undecodable(error: impl Display) -> Close {
+    Close(format!("cannot be decoded: {error}"))
+}
+
+pub(super) fn unencodable(error: &dyn Display) -> Close {
+    Close(format!("the response cannot be encoded: {error}"))
+}
+
+impl Ctx {
+    /// Returns the host and port to advertise to a client of this listener.
+    pub fn address_for(&self, listener: &ListenerName) -> (&str, u16) {
+        let entry = self.advertised.iter().find(|(name, ..)| name == listener).or(self.advertised.first());
+        entry.map_or(("localhost", 9092), |(_, host, port)| (host, *port))
+    }
+}
+
+/// Maps the refusals of one response to error codes. Metrics count each kind of refusal once per response.
+pub(super) struct Codes<'a> {
+    ctx: &'a Ctx,
+    call: &'a Call,
+    counted: SortedSet<Refusal>,
+}
+
+impl<'a> Codes<'a> {
+    pub(super) fn new(ctx: &'a Ctx, call: &'a Call) -> Self {
+        Self { ctx, call, counted: SortedSet::new() }
+    }
+
+    /// Returns the error code, or 0 for `None`.
+    pub(super) fn of(&mut self, refusal: Option<Refusal>) -> i16 {
+        let Some(refusal) = refusal else { return codes::NONE };
+        if self.counted.insert(refusal) {
+            self.ctx.broker.metrics().request_refused(self.call.api.key(), refusal);
+            self.call.trace(TraceFact::Refused(refusal));
+        }
+        self.call.code(refusal)
+    }
+
+    /// Splits a result into its content, error code and error message.
+    pub(super) fn split<T: Default>(
+        &mut self,
+        result: Result<T, (Refusal, impl Into<StrBytes>)>,
+    ) -> (T, i16, Option<StrBytes>) {
+        match result {
+            Ok(content) => (content, codes::NONE, None),
+            Err((refusal, why)) => (T::default(), self.of(Some(refusal)), Some(why.into())),
+        }
+    }
+}
+
+/// Refuses a request to a disabled API. `response` builds the response from the request and the error code.
+pub(super) fn refuse<Q: Decodable, A: Encodable>(
+    ctx: &Ctx,
+    call: &Call,
+    refusal: Refusal,
+    response: impl FnOnce(Q, i16) -> A,
+) -> HandlerResult {
+    call.encode(&response(call.decode()?, Codes::new(ctx, call).of(Some(refusal))))
+}

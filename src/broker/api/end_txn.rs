@@ -1,0 +1,25 @@
+//! EndTxn commits or aborts a transaction (T-251 to T-260).
+//!
+//! `Broker::end_txn` passes the request to the coordinator, which seals the partitions, stores the decision and has the
+//! markers written. `runtime/coordinator/end_txn.rs` describes those steps.
+
+use oncelog_engine::Outcome;
+use oncelog_wire::transactions::EndTxn;
+
+use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
+use super::service::Handled;
+use super::traces::TraceFact;
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let body = call.body();
+    let EndTxn { transactional_id, producer, outcome } = EndTxn::read(call.version, &body).map_err(undecodable)?;
+    let id = call.transactional_id(transactional_id);
+    call.trace(TraceFact::Transaction(transactional_id));
+    call.trace(TraceFact::Producer(producer));
+    let verdict = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), call.client()).await;
+    if outcome == Outcome::Abort && verdict == Ok(producer) {
+        ctx.broker.aborts().record(producer.id, call.peer.connection);
+    }
+    let verdict = verdict.map_err(|refusal| Codes::new(ctx, call).of(Some(refusal)));
+    Ok(Handled::of_body(EndTxn::response(call.version, verdict)))
+}

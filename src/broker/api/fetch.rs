@@ -1,0 +1,375 @@
+//! Fetch (key 1, versions 4 to 18), in a session or without one (KIP-227).
+
+mod open;
+mod read;
+mod replicas;
+
+use std::pin::{Pin, pin};
+use std::time::Duration;
+
+use kafka_protocol::messages::FetchRequest;
+use kafka_protocol::messages::fetch_request::FetchPartition;
+use tokio::time::sleep;
+
+use oncelog_engine::access::Operation;
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
+use oncelog_engine::fetch::{FetchPosition, Isolation};
+use oncelog_engine::{PartitionId, Refusal, TopicKey};
+use oncelog_runtime::fetch_sessions::FetchSession;
+use oncelog_runtime::futures::first;
+use oncelog_wire::codes::NONE;
+use oncelog_wire::fetch_response::{Partition, Payload, Writer};
+
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::rights::{Rights, Verdict};
+use super::service::{Handled, Piece};
+use super::throttle::FetchQuota;
+use super::topic_keys::Named;
+use open::{FetchTarget, TargetState};
+use read::{FetchData, count, read};
+
+/// A response that is empty only because its records are not downloaded yet waits this long, so that its client does not spin.
+pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: FetchRequest = call.decode()?;
+    call.count_as_consumer(ctx);
+    let mut codes = Codes::new(ctx, call);
+    let mut session = match session(ctx, call, &request) {
+        Ok(session) => session,
+        Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
+    };
+    let rights = call.rights(ctx);
+    let (limits, isolation) = (
+        FetchLimits::of(&request, ctx.config.net.max_fetch_bytes),
+        authorize_follower(rights, &request).and(isolation(&request)),
+    );
+    // A full request lists all its partitions. An incremental one lists only the changes to its session.
+    let mut named = listed_partitions(call, &request);
+    trace_partitions(ctx, call, &named);
+    if let Some(cached) = session.session_mut() {
+        cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request));
+    }
+    let nodes = replicas::nodes_for(ctx, call, &request.rack_id);
+    drop(request);
+    let quota = FetchQuota::of(ctx, call);
+    if let Some(throttle_ms) = quota.held_back() {
+        return held_back(call, session, throttle_ms);
+    }
+    let requested: Vec<&PartitionFetch> =
+        session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
+    let found = match isolation {
+        Ok(isolation) => fetch(ctx, call, (&requested, &nodes), isolation, &limits.at_most(quota.max_bytes())).await,
+        Err(refusal) => {
+            requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
+        }
+    };
+    if found.iter().any(|entry| !matches!(entry.served, FetchData::Records { .. })) {
+        ctx.as_leader(()).await?;
+    }
+    let throttle_ms = quota.served(|| found.iter().map(|entry| entry.served.bytes()).sum());
+    let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
+    let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
+    let changes = session.session().map(|cached| cached.changed(&outcomes));
+    let topics = topics(call, &requested, found, changes.as_deref(), &mut codes);
+    if let Some(cached) = session.session_mut() {
+        cached.record_response(&outcomes);
+    }
+    if is_denied {
+        // A principal without rights must not take the sessions that others need.
+        session.decline();
+    }
+    let id = session.end(|| new_session(named, &outcomes));
+    let mut writer = Writer::begin(call.version, NONE, id, topics.len()).throttled(throttle_ms);
+    for (topic, partitions) in topics {
+        writer.topic(&topic, partitions.into_iter());
+    }
+    Ok(Handled::from(writer.end()))
+}
+
+/// Takes the request's session. One that the request continues with the other kind of topic keys is closed (F-708).
+fn session<'a>(ctx: &'a Ctx, call: &'a Call, request: &FetchRequest) -> Result<FetchSession<'a>, Refusal> {
+    let session = ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch)?;
+    session.session().map_or(Ok(()), |cached| cached.check_keys(call.api.names_topics_by_id(call.version)))?;
+    Ok(session)
+}
+
+fn trace_partitions(ctx: &Ctx, call: &Call, named: &[PartitionFetch]) {
+    let catalog = ctx.broker.catalog();
+    call.trace_partitions(named.iter().map(|one| (Named::from(&one.topic).name(&catalog), one.index)));
+}
+
+/// Answers without partitions. An existing session continues, and no new one is created (V-162).
+fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> HandlerResult {
+    session.decline();
+    let id = session.end(|| SessionPartitions::of(Vec::new()));
+    Ok(Handled::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end()))
+}
+
+/// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
+fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> SessionPartitions {
+    let mut session = SessionPartitions::of(named);
+    if session.len() == outcomes.len() {
+        session.record_response(outcomes);
+    }
+    session
+}
+
+/// The result for one partition, with its id if it could be opened.
+struct FetchEntry {
+    part: Option<PartitionId>,
+    served: FetchData,
+}
+
+impl FetchEntry {
+    fn is_denied(&self) -> bool {
+        matches!(self.served, FetchData::Refused(Refusal::TopicAuthorizationFailed))
+    }
+
+    fn outcome(&self) -> FetchOutcome {
+        let Some(part) = self.part else { return FetchOutcome::Refused };
+        match &self.served {
+            FetchData::Refused(_) => FetchOutcome::Refused,
+            FetchData::Diverged { bounds, .. } | FetchData::Elsewhere { bounds, .. } => {
+                FetchOutcome::Diverged(ReportedOffsets { part, bounds: *bounds })
+            }
+            FetchData::Records { bounds, records, .. } if records.size() == 0 => {
+                FetchOutcome::Empty(ReportedOffsets { part, bounds: *bounds })
+            }
+            FetchData::Records { bounds, .. } => FetchOutcome::Records(ReportedOffsets { part, bounds: *bounds }),
+        }
+    }
+}
+
+/// The limits of a whole request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct FetchLimits {
+    /// The maximum size of the records in the response (F-721).
+    max_bytes: usize,
+    /// The response waits until this many bytes are available (F-722).
+    min_bytes: usize,
+    max_wait: Duration,
+}
+
+impl FetchLimits {
+    fn of(request: &FetchRequest, limit_bytes: usize) -> Self {
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit_bytes);
+        Self {
+            max_bytes,
+            min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
+            max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
+        }
+    }
+
+    fn at_most(self, bytes: usize) -> Self {
+        Self { max_bytes: self.max_bytes.min(bytes), min_bytes: self.min_bytes.min(bytes), ..self }
+    }
+}
+
+/// Version 15 moved the replica id into a tagged field. The one that a version lacks is -1.
+fn is_follower(request: &FetchRequest) -> bool {
+    *request.replica_id >= 0 || *request.replica_state.replica_id >= 0
+}
+
+/// A follower needs ClusterAction. Kafka reports the lack of it with the code for topics (T-911).
+fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
+    if !is_follower(request) {
+        return Ok(());
+    }
+    rights.cluster(Operation::ClusterAction).or(Err(Refusal::TopicAuthorizationFailed))
+}
+
+/// Returns the isolation level. Fetches of replicas are refused, because followers copy the journal instead (F-736).
+fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
+    if is_follower(request) {
+        return Err(Refusal::InvalidRequest);
+    }
+    Isolation::of(request.isolation_level)
+}
+
+/// Waits for `min_bytes`, `max_wait` or shutdown, whichever comes first, and then reads (F-727, T-516).
+async fn fetch(
+    ctx: &Ctx,
+    call: &Call,
+    (requested, mut nodes): (&[&PartitionFetch], &[i32]),
+    isolation: Isolation,
+    limits: &FetchLimits,
+) -> Vec<FetchEntry> {
+    let mut targets = open::open(ctx, call.rights(ctx), requested, limits.max_wait).await;
+    if ctx.broker.followed().is_some() {
+        Box::pin(replicas::catch_up(&mut targets)).await;
+    }
+    let mut deadline = pin!(deadline(ctx, limits.max_wait));
+    let mut timed_out = limits.max_wait.is_zero();
+    loop {
+        let mut states = open::snapshot(ctx, &mut targets, isolation);
+        if !nodes.is_empty() {
+            replicas::redirect(ctx, call, std::mem::take(&mut nodes), &targets, &mut states);
+        }
+        let is_final = states.iter().any(TargetState::is_final) || targets.iter().any(FetchTarget::is_retired);
+        let at_once = timed_out || states.is_empty() || is_final;
+        if at_once || enough(ctx, call, &mut targets, &states, limits).await {
+            let (served, awaits_download) = read(ctx, call, &targets, states, limits).await;
+            if awaits_download && served.iter().all(|served| served.bytes() == 0) {
+                sleep(limits.max_wait.min(DOWNLOAD_PAUSE)).await;
+            }
+            let catalog = ctx.broker.catalog();
+            requested
+                .iter()
+                .zip(&served)
+                .for_each(|(requested, served)| record_metrics(ctx, &catalog, requested, served, isolation));
+            return targets
+                .iter()
+                .zip(
+                    served
+                        .into_iter()
+                        .map(|it| if ctx.broker.followed().is_some() { replicas::on_follower(it) } else { it }),
+                )
+                .map(|(target, served)| FetchEntry { part: target.part(), served })
+                .collect();
+        }
+        timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
+    }
+}
+
+fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, served: &FetchData, isolation: Isolation) {
+    let FetchData::Records { bounds, aborted, records } = served else { return };
+    let metrics = ctx.broker.metrics();
+    if records.size() > 0 {
+        if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
+            metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
+        }
+        ctx.broker.followed().into_iter().for_each(|logs| logs.count_served(records.size() as u64));
+        metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
+    } else if isolation == Isolation::ReadCommitted
+        && bounds.limit(isolation) < bounds.high_watermark
+        && requested.position.offset >= bounds.limit(isolation)
+    {
+        metrics.fetch_held();
+    }
+}
+
+/// Whether `min_bytes` are available to this reader. Any record satisfies a minimum of one byte. A larger minimum
+/// requires reading the batches, and each is counted only once per request.
+async fn enough(
+    ctx: &Ctx,
+    call: &Call,
+    targets: &mut [FetchTarget],
+    states: &[TargetState],
+    limits: &FetchLimits,
+) -> bool {
+    if limits.min_bytes <= 1 {
+        return limits.min_bytes == 0 || states.iter().any(TargetState::has_records);
+    }
+    count(ctx, call, targets, states, limits.min_bytes).await >= limits.min_bytes
+}
+
+/// Resolves after `max_wait` or at shutdown.
+async fn deadline(ctx: &Ctx, max_wait: Duration) {
+    tokio::select! {
+        () = sleep(max_wait) => {}
+        () = ctx.broker.stopping() => {}
+    }
+}
+
+/// Returns true when a partition publishes a new view, and false at the deadline. A view published since the last
+/// `snapshot` is not missed, because the watch remembers which one was read.
+async fn changed(targets: &mut [FetchTarget], deadline: Pin<&mut impl Future<Output = ()>>) -> bool {
+    let watches = targets.iter_mut().filter_map(FetchTarget::watch);
+    tokio::select! {
+        // A closed watch means that the partition is gone, and its last view reports that.
+        _ = first(watches.map(|watch| watch.changed()).collect()) => true,
+        () = deadline => false,
+    }
+}
+
+/// Groups the results by topic and keeps their order. In a session, only changed partitions are included.
+fn topics(
+    call: &Call,
+    requested: &[&PartitionFetch],
+    found: Vec<FetchEntry>,
+    changes: Option<&[bool]>,
+    codes: &mut Codes<'_>,
+) -> Vec<(TopicKey, Vec<Partition<Piece>>)> {
+    let mut topics: Vec<(TopicKey, Vec<Partition<Piece>>)> = Vec::new();
+    for (at, (requested, found)) in requested.iter().zip(found).enumerate() {
+        if changes.is_some_and(|changes| changes.get(at) != Some(&true)) {
+            continue;
+        }
+        let partition = partition(call, requested.index, found.served, codes);
+        match topics.last_mut().filter(|(topic, _)| *topic == requested.topic) {
+            Some((_, partitions)) => partitions.push(partition),
+            None => topics.push((requested.topic.clone(), vec![partition])),
+        }
+    }
+    topics
+}
+
+fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) -> Partition<Piece> {
+    let preferred_replica = if let FetchData::Elsewhere { node, .. } = served { Some(node) } else { None };
+    let (bounds, diverging, aborted, records) = match served {
+        FetchData::Refused(refusal) => {
+            // Old clients do not know KAFKA_STORAGE_ERROR (F-728). An unknown or denied partition gets an empty list of
+            // aborted transactions instead of null (F-733).
+            let is_disk = refusal == Refusal::KafkaStorageError;
+            let reported = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
+            let aborted = matches!(
+                refusal,
+                Refusal::UnknownTopicOrPartition | Refusal::UnknownTopicId | Refusal::TopicAuthorizationFailed
+            )
+            .then(Vec::new);
+            return Partition::refused(index, codes.of(Some(reported)), aborted);
+        }
+        FetchData::Diverged { bounds, epoch, end, aborted } => {
+            (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
+        }
+        FetchData::Elsewhere { bounds, aborted, .. } => (bounds, None, aborted, bytes::Bytes::new().into()),
+        FetchData::Records { bounds, aborted, records } => (bounds, None, aborted, records),
+    };
+    Partition {
+        index,
+        error_code: NONE,
+        high_watermark: bounds.high_watermark,
+        last_stable_offset: bounds.limit(Isolation::ReadCommitted),
+        log_start_offset: bounds.log_start,
+        diverging,
+        preferred_replica,
+        aborted,
+        records,
+    }
+}
+
+/// Returns the partitions that the request lists, in request order.
+fn listed_partitions(call: &Call, request: &FetchRequest) -> Vec<PartitionFetch> {
+    let mut all = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
+    for topic in &request.topics {
+        let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
+        all.extend(topic.partitions.iter().map(|partition| partition_fetch(&key, partition)));
+    }
+    all
+}
+
+fn partition_fetch(topic: &TopicKey, partition: &FetchPartition) -> PartitionFetch {
+    PartitionFetch {
+        topic: topic.clone(),
+        index: partition.partition,
+        position: FetchPosition {
+            offset: partition.fetch_offset,
+            leader_epoch: partition.current_leader_epoch,
+            last_epoch: partition.last_fetched_epoch,
+        },
+        max_bytes: usize::try_from(partition.partition_max_bytes).unwrap_or(0),
+    }
+}
+
+/// Returns the partitions to remove from the session (v7+).
+fn forgotten_partitions(call: &Call, request: &FetchRequest) -> impl Iterator<Item = (TopicKey, i32)> {
+    request.forgotten_topics_data.iter().flat_map(|topic| {
+        let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
+        topic.partitions.iter().map(move |index| (key.clone(), *index))
+    })
+}
+
+#[cfg(test)]
+mod tests;

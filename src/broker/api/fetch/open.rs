@@ -1,0 +1,188 @@
+//! Opens the partitions of a Fetch once, and checks the client's position against each view that they publish.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use oncelog_engine::access::Operation;
+use oncelog_engine::catalog::{Catalog, Topic};
+use oncelog_engine::fetch::session::PartitionFetch;
+use oncelog_engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
+use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey};
+use oncelog_runtime::futures::join_all;
+use oncelog_runtime::partition::published::Published;
+use oncelog_runtime::readable::{Readable, bounds_at};
+
+use crate::api::Ctx;
+use crate::api::rights::Rights;
+use crate::api::topic_keys::Named;
+
+/// One partition of the request.
+pub(super) enum FetchTarget {
+    Refused(Refusal),
+    Open(Box<OpenTarget>),
+}
+
+/// A partition that can be read.
+pub(super) struct OpenTarget {
+    pub(super) readable: Readable,
+    watch: watch::Receiver<Published>,
+    pub(super) position: FetchPosition,
+    pub(super) max_bytes: usize,
+    /// The progress towards `min_bytes` while the request waits.
+    pub(super) counted: CountedBytes,
+}
+
+/// The number of bytes between the fetch offset and `to`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct CountedBytes {
+    pub(super) bytes: usize,
+    pub(super) to: Offset,
+}
+
+/// The client's position in one published view of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum TargetState {
+    Refused(Refusal),
+    Diverged {
+        bounds: ReadBounds,
+        epoch: i32,
+        end: Offset,
+        isolation: Isolation,
+    },
+    Valid {
+        bounds: ReadBounds,
+        from: Offset,
+        isolation: Isolation,
+    },
+    /// The position is valid, and the consumer should read from this node.
+    Elsewhere {
+        bounds: ReadBounds,
+        node: i32,
+        isolation: Isolation,
+    },
+}
+
+impl FetchTarget {
+    pub(super) fn part(&self) -> Option<PartitionId> {
+        match self {
+            Self::Refused(_) => None,
+            Self::Open(open) => Some(open.readable.part()),
+        }
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        matches!(self, Self::Open(open) if open.readable.is_retired())
+    }
+
+    pub(super) fn watch(&mut self) -> Option<&mut watch::Receiver<Published>> {
+        match self {
+            Self::Refused(_) => None,
+            Self::Open(open) => Some(&mut open.watch),
+        }
+    }
+}
+
+impl TargetState {
+    /// Whether waiting cannot change the result, so the response is sent at once (F-727).
+    pub(super) fn is_final(&self) -> bool {
+        match self {
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => true,
+            Self::Valid { .. } => false,
+        }
+    }
+
+    /// Whether records are available at the client's position and isolation level.
+    pub(super) fn has_records(&self) -> bool {
+        match self {
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => false,
+            Self::Valid { bounds, from, isolation } => *from < bounds.limit(*isolation),
+        }
+    }
+}
+
+/// Opens the partitions, and loads the unloaded ones concurrently. A timeout fails only the affected partition.
+pub(super) async fn open(
+    ctx: &Ctx,
+    rights: Rights<'_>,
+    requested: &[&PartitionFetch],
+    max_wait: Duration,
+) -> Vec<FetchTarget> {
+    let mut targets = Vec::with_capacity(requested.len());
+    let mut unloaded: Vec<(usize, PartitionId, &PartitionFetch)> = Vec::new();
+    for (at, (part, requested)) in resolve(&ctx.broker.catalog(), rights, requested).enumerate() {
+        let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.broker.readable_now(part));
+        if let (None, Ok(part)) = (&opened, part) {
+            unloaded.push((at, part, requested));
+        }
+        targets.push(
+            opened.map_or(FetchTarget::Refused(Refusal::NotLeaderOrFollower), |opened| new_target(opened, requested)),
+        );
+    }
+    let load = |part: PartitionId| ctx.broker.readable_within(part, max_wait);
+    let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
+    for ((at, _, requested), opened) in unloaded.into_iter().zip(loaded) {
+        if let Some(slot) = targets.get_mut(at) {
+            *slot = new_target(opened, requested);
+        }
+    }
+    targets
+}
+
+/// Resolves topics to partition ids. Consecutive partitions of a topic share one lookup. The Read permission is checked
+/// on every request, also for partitions that only the session lists.
+fn resolve<'a>(
+    catalog: &Catalog,
+    rights: Rights<'_>,
+    requested: &[&'a PartitionFetch],
+) -> impl Iterator<Item = (Result<PartitionId, Refusal>, &'a PartitionFetch)> {
+    let mut last: Option<(&TopicKey, Result<&Arc<Topic>, Refusal>)> = None;
+    requested.iter().map(move |requested| {
+        let known = match last {
+            Some((topic, known)) if *topic == requested.topic => known,
+            Some(_) | None => Named::from(&requested.topic).find(catalog, rights, Operation::Read),
+        };
+        last = Some((&requested.topic, known));
+        (known.and_then(|topic| topic.part(requested.index).ok_or(Refusal::UnknownTopicOrPartition)), *requested)
+    })
+}
+
+fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> FetchTarget {
+    let readable = match opened {
+        Ok(readable) => readable,
+        Err(refusal) => return FetchTarget::Refused(refusal),
+    };
+    FetchTarget::Open(Box::new(OpenTarget {
+        watch: readable.watch(),
+        readable,
+        position: requested.position,
+        max_bytes: requested.max_bytes,
+        counted: CountedBytes { bytes: 0, to: requested.position.offset },
+    }))
+}
+
+/// Takes one view of every partition and validates the client's position against it (T-503).
+pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
+    let state = |target: &mut FetchTarget| match target {
+        FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
+        FetchTarget::Open(open) => {
+            let view = *open.watch.borrow_and_update();
+            target_state(ctx, open, &view, isolation).unwrap_or_else(TargetState::Refused)
+        }
+    };
+    targets.iter_mut().map(state).collect()
+}
+
+fn target_state(ctx: &Ctx, open: &OpenTarget, view: &Published, isolation: Isolation) -> Result<TargetState, Refusal> {
+    let bounds = bounds_at(view, open.position.offset, isolation)?;
+    let current = open.readable.leader_epoch();
+    // A follower can serve confirmed records a moment before the leader has published them.
+    let is_early = ctx.broker.leadership().is_some() && open.readable.has_written(open.position.offset);
+    let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
+    let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
+    Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
+        PositionCheck::Valid => TargetState::Valid { bounds, from: open.position.offset, isolation },
+        PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
+    })
+}

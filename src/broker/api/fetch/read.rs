@@ -1,0 +1,241 @@
+//! Reads the records of a Fetch response.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use oncelog_engine::batch::Header;
+use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
+use oncelog_engine::{Offset, Refusal};
+use oncelog_runtime::log_reads::{Batches, Portion, ReadRange, Reserved, Selected};
+use oncelog_wire::fetch_response::Payload;
+
+use super::FetchLimits;
+use super::open::{FetchTarget, OpenTarget, TargetState};
+use crate::api::service::Piece;
+use crate::api::{Call, Ctx};
+
+/// The size of each read while counting towards `min_bytes`.
+const COUNT_BYTES: usize = 256 << 10;
+
+/// After reading this many bytes, the task yields its thread to other connections.
+const YIELD_BYTES: usize = 1 << 20;
+
+const ZSTD: i16 = 4;
+
+/// The first version that supports zstd. For older versions, the records are copied and searched for zstd batches.
+const ZSTD_VERSION: i16 = 10;
+
+/// The contents of the response for one partition.
+pub(super) enum FetchData {
+    Refused(Refusal),
+    Diverged { bounds: ReadBounds, epoch: i32, end: Offset, aborted: Option<Vec<(i64, Offset)>> },
+    Elsewhere { bounds: ReadBounds, node: i32, aborted: Option<Vec<(i64, Offset)>> },
+    Records { bounds: ReadBounds, aborted: Option<Vec<(i64, Offset)>>, records: Piece },
+}
+
+/// Counts the readable bytes until there are `enough`. A read error counts as enough, so the response reports it.
+pub(super) async fn count(
+    ctx: &Ctx,
+    call: &Call,
+    targets: &mut [FetchTarget],
+    states: &[TargetState],
+    enough: usize,
+) -> usize {
+    let mut total = 0_usize;
+    let reserved = call.reserve_records(ctx, COUNT_BYTES).await;
+    for (target, state) in targets.iter_mut().zip(states) {
+        let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (target, state) else { continue };
+        let limit = bounds.limit(*isolation);
+        while open.counted.to < limit && open.counted.bytes < open.max_bytes.max(1) && total < enough {
+            let from = open.counted.to;
+            let range = ReadRange {
+                from,
+                limit,
+                max_bytes: reserved.bytes(),
+                at_least_one: true,
+                reserved_bytes: reserved.bytes(),
+            };
+            let (bytes, to) = match ctx.broker.read(&open.readable, range).await {
+                Ok(Portion::Batches(Batches { bytes, next_offset })) => (bytes.len(), next_offset),
+                Ok(Portion::Larger(header)) => (header.size().unwrap_or(0), header.next_offset()),
+                Err(_) => return enough,
+            };
+            if to <= from {
+                break;
+            }
+            open.counted.bytes = open.counted.bytes.saturating_add(bytes);
+            open.counted.to = to;
+            if total.saturating_add(open.counted.bytes) >= enough {
+                return enough;
+            }
+        }
+        total = total.saturating_add(open.counted.bytes.min(open.max_bytes.max(1)));
+    }
+    total
+}
+
+/// In cluster mode, each partition may wait for a download. After this time, the others are left to the next request.
+const DOWNLOADS_TIME: Duration = Duration::from_secs(1);
+
+/// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up. A partition whose
+/// records must be downloaded first gets none and no error, and the flag tells whether there was one.
+pub(super) async fn read(
+    ctx: &Ctx,
+    call: &Call,
+    targets: &[FetchTarget],
+    states: Vec<TargetState>,
+    limits: &FetchLimits,
+) -> (Vec<FetchData>, bool) {
+    let bytes_needed = bytes_needed(targets, &states, limits);
+    let mut reserved = match bytes_needed {
+        0 => None,
+        bytes_needed => Some(call.reserve_records(ctx, bytes_needed).await),
+    };
+    let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
+    let mut served = Vec::with_capacity(states.len());
+    let (mut since_yield, mut awaits_download) = (0_usize, false);
+    let deadline = ctx.broker.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
+    for (target, state) in targets.iter().zip(states) {
+        let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
+        let one = match (target, state, &mut reserved) {
+            (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() && has_time => {
+                let allowance = remaining.allowance(open.max_bytes);
+                let one = TargetReader { ctx, call, open, reserved }.serve(state, allowance).await;
+                awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));
+                one.unwrap_or_else(
+                    |why| if why == Refusal::RequestTimedOut { empty(state) } else { FetchData::Refused(why) },
+                )
+            }
+            (_, state, _) => empty(state),
+        };
+        let bytes = one.bytes();
+        remaining.consume(bytes);
+        served.push(one);
+        since_yield = since_yield.saturating_add(bytes);
+        if since_yield >= YIELD_BYTES {
+            since_yield = 0;
+            tokio::task::yield_now().await;
+        }
+    }
+    (served, awaits_download)
+}
+
+/// Sums the limits of the partitions that have records, up to `max_bytes`. If any has, the sum is at least 1 (F-725).
+fn bytes_needed(targets: &[FetchTarget], states: &[TargetState], limits: &FetchLimits) -> usize {
+    let with_records = targets.iter().zip(states).filter(|(_, state)| state.has_records());
+    let mut bytes_needed = None;
+    for (target, _) in with_records {
+        let FetchTarget::Open(open) = target else { continue };
+        bytes_needed = Some(bytes_needed.unwrap_or(0_usize).saturating_add(open.max_bytes));
+    }
+    bytes_needed.map_or(0, |bytes_needed| bytes_needed.min(limits.max_bytes).max(1))
+}
+
+/// Builds a result without records. Its aborted list is empty for `read_committed` and otherwise null (T-515).
+fn empty(state: TargetState) -> FetchData {
+    match state {
+        TargetState::Refused(refusal) => FetchData::Refused(refusal),
+        TargetState::Diverged { bounds, epoch, end, isolation } => {
+            FetchData::Diverged { bounds, epoch, end, aborted: no_aborted(isolation) }
+        }
+        TargetState::Elsewhere { bounds, node, isolation } => {
+            FetchData::Elsewhere { bounds, node, aborted: no_aborted(isolation) }
+        }
+        TargetState::Valid { bounds, isolation, .. } => {
+            FetchData::Records { bounds, aborted: no_aborted(isolation), records: Bytes::new().into() }
+        }
+    }
+}
+
+fn no_aborted(isolation: Isolation) -> Option<Vec<(i64, Offset)>> {
+    match isolation {
+        Isolation::ReadUncommitted => None,
+        Isolation::ReadCommitted => Some(Vec::new()),
+    }
+}
+
+impl FetchData {
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Refused(_) | Self::Diverged { .. } | Self::Elsewhere { .. } => 0,
+            Self::Records { records, .. } => records.size(),
+        }
+    }
+}
+
+struct TargetReader<'a> {
+    ctx: &'a Ctx,
+    call: &'a Call,
+    open: &'a OpenTarget,
+    reserved: &'a mut Reserved,
+}
+
+impl TargetReader<'_> {
+    async fn serve(&mut self, state: TargetState, allowance: Option<ReadAllowance>) -> Result<FetchData, Refusal> {
+        let (TargetState::Valid { bounds, from, isolation }, Some(allowance)) = (state, allowance) else {
+            return Ok(empty(state));
+        };
+        let layout = self.open.readable.layout();
+        let (records, next_offset) = self.batches(from, bounds.limit(isolation), allowance).await?;
+        if records.size() == 0 {
+            return Ok(empty(state));
+        }
+        if self.call.version < ZSTD_VERSION && records.in_memory().is_some_and(|bytes| has_zstd(bytes)) {
+            return Err(Refusal::UnsupportedCompressionType);
+        }
+        let aborted = match isolation {
+            Isolation::ReadUncommitted => None,
+            Isolation::ReadCommitted => Some(self.ctx.broker.aborted(&self.open.readable, from, next_offset).await?),
+        };
+        // The list may lack a transaction whose records were compacted away after they were read. The client asks again.
+        if aborted.is_some() && self.open.readable.layout() != layout {
+            return Ok(empty(state));
+        }
+        Ok(FetchData::Records { bounds, aborted, records })
+    }
+
+    /// Reads batches within `allowance`. If the first batch exceeds the reservation, the request releases its memory and
+    /// waits for more. It holds no records then, because only the first batch of a response may exceed the limits.
+    async fn batches(
+        &mut self,
+        from: Offset,
+        limit: Offset,
+        allowance: ReadAllowance,
+    ) -> Result<(Piece, Offset), Refusal> {
+        let ReadAllowance { max_bytes, at_least_one } = allowance;
+        let mut range = ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes: self.reserved.bytes() };
+        loop {
+            let selected = if self.call.version < ZSTD_VERSION {
+                Selected::Read(self.ctx.broker.read(&self.open.readable, range).await?)
+            } else {
+                self.ctx.broker.select(&self.open.readable, range, self.reserved).await?
+            };
+            let bytes = match selected {
+                Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
+                Selected::Read(Portion::Batches(Batches { bytes, next_offset })) => {
+                    return Ok((self.reserved.bind(bytes).into(), next_offset));
+                }
+                Selected::Read(Portion::Larger(header)) => header.size().unwrap_or(0),
+            };
+            if !self.reserved.grow_to(bytes) {
+                self.reserved.release();
+                *self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
+            }
+            range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
+        }
+    }
+}
+
+/// Whether any batch uses zstd, which clients before version 10 cannot decompress (F-737).
+fn has_zstd(mut batches: &[u8]) -> bool {
+    while let Some(header) = Header::read(batches) {
+        if header.codec() == ZSTD {
+            return true;
+        }
+        let after = header.size().and_then(|size| batches.get(size..));
+        batches = after.unwrap_or_default();
+    }
+    false
+}

@@ -1,0 +1,16 @@
+//! Heartbeat (G-451).
+
+use kafka_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
+
+use oncelog_engine::GroupId;
+
+use super::convert;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: HeartbeatRequest = call.decode()?;
+    let claim = convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref());
+    let verdict = ctx.broker.heartbeat(GroupId::from(request.group_id.as_str()), claim).await;
+    let code = Codes::new(ctx, call).of(verdict.err());
+    call.encode(&HeartbeatResponse::default().with_error_code(code))
+}

@@ -1,0 +1,58 @@
+//! InitProducerId (T-101 to T-149).
+
+use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
+
+use oncelog_engine::txn::init::expected_producer;
+use oncelog_engine::{Producer, Refusal, TransactionalId};
+
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::traces::TraceFact;
+
+/// The first version with the flags `Enable2Pc` and `KeepPreparedTxn`.
+const TWO_PHASES_SINCE: i16 = 6;
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let (request, flags): (InitProducerIdRequest, _) =
+        if call.version >= TWO_PHASES_SINCE { call.decode_rewritten()? } else { (call.decode()?, Vec::new()) };
+    let id = request.transactional_id.as_ref().map(|id| call.transactional_id(id));
+    if let Some(id) = &id {
+        call.trace(TraceFact::Transaction(id.as_str()));
+    }
+    // Two-phase commit (KIP-939) is refused as by a Kafka broker that has not enabled it (T-107, T-108).
+    let outcome = match (&id, flags.as_slice()) {
+        (Some(_), [1..=u8::MAX, _]) => Err(Refusal::TransactionalIdAuthorizationFailed),
+        (Some(_), [_, 1..=u8::MAX]) => Err(Refusal::UnsupportedVersion),
+        (_, _) => init(ctx, call, &request, id.as_ref()).await,
+    };
+    if let Ok(producer) = outcome {
+        call.trace(TraceFact::Producer(producer));
+    }
+    let assigned = outcome.unwrap_or(Producer { id: -1, epoch: -1 });
+    let code = Codes::new(ctx, call).of(outcome.err());
+    let response = InitProducerIdResponse::default()
+        .with_error_code(code)
+        .with_producer_id(assigned.id.into())
+        .with_producer_epoch(assigned.epoch);
+    call.encode(&response)
+}
+
+async fn init(
+    ctx: &Ctx,
+    call: &Call,
+    request: &InitProducerIdRequest,
+    id: Option<&TransactionalId>,
+) -> Result<Producer, Refusal> {
+    let pair = expected_producer(request.producer_id.0, request.producer_epoch)?;
+    let timeout_ms = request.transaction_timeout_ms;
+    match id {
+        None => ctx.broker.init_producer(None, timeout_ms, None, None).await.map_err(without_coordinator),
+        Some(id) if id.is_empty() => Err(Refusal::InvalidRequest),
+        Some(id) => ctx.broker.init_producer(Some(id.clone()), timeout_ms, pair, call.client()).await,
+    }
+}
+
+/// An idempotent producer has no coordinator. After NOT_COORDINATOR, some clients would look one up without having a
+/// transactional id, so they get a code that only causes a retry (T-105).
+fn without_coordinator(refusal: Refusal) -> Refusal {
+    if refusal == Refusal::NotCoordinator { Refusal::CoordinatorLoadInProgress } else { refusal }
+}

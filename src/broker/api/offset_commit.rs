@@ -1,0 +1,90 @@
+//! OffsetCommit (O-601 to O-617).
+
+use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition as PartitionResult, OffsetCommitResponseTopic as TopicResult,
+};
+use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
+
+use oncelog_engine::txn::ConsumerOffset;
+use oncelog_engine::{GroupId, PartitionId};
+use oncelog_runtime::audit::Author;
+use oncelog_runtime::messages::CommitOffsets;
+
+use super::commit_entries::{CommitEntries, CommitEntry};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::topic_keys::echoed;
+
+/// This value selects the broker's retention time. Only versions 2 to 4 can send another (O-617).
+const NO_RETENTION: i64 = -1;
+
+/// The first version that members of the consumer protocol may use (O-610).
+const MEMBER_EPOCHS_SINCE: i16 = 9;
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetCommitRequest = call.decode()?;
+    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
+    let verdict = match entries.take_accepted() {
+        None => Ok(()),
+        Some(offsets) => {
+            ctx.broker
+                .commit_offsets(author(ctx, call, &request).as_ref(), commit(&request, offsets, call.version))
+                .await
+        }
+    };
+    let mut codes = Codes::new(ctx, call);
+    respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
+}
+
+/// A commit without a generation is that of an admin client, or of a consumer that assigns its partitions itself.
+fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Author> {
+    if request.generation_id_or_member_epoch >= 0 {
+        return None;
+    }
+    let is_consumer = ctx.broker.consumers().contains(call.peer.address.ip(), call.client_id.as_deref());
+    if is_consumer {
+        // Its idle connection for Fetch is closed after a while, if it reads from a follower.
+        call.count_as_consumer(ctx);
+    }
+    Some(Author { is_consumer, ..call.author() })
+}
+
+/// `codes` has the error code of each partition, in request order.
+pub(super) fn respond(
+    call: &Call,
+    topics: Vec<OffsetCommitRequestTopic>,
+    codes: &mut dyn Iterator<Item = i16>,
+) -> HandlerResult {
+    let result = |(index, code)| PartitionResult::default().with_partition_index(index).with_error_code(code);
+    let results = topics.into_iter().map(|topic| {
+        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+        let partitions = indexes.zip(&mut *codes).map(result).collect();
+        let (name, id) = echoed(call, topic.name);
+        TopicResult::default().with_name(name).with_topic_id(id).with_partitions(partitions)
+    });
+    call.encode(&OffsetCommitResponse::default().with_topics(results.collect()))
+}
+
+fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
+    topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| CommitEntry {
+            topic: topic.name.as_str(),
+            index: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: partition.committed_metadata.as_deref(),
+        })
+    })
+}
+
+fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, version: i16) -> CommitOffsets {
+    let generation = request.generation_id_or_member_epoch;
+    CommitOffsets {
+        group: GroupId::from(request.group_id.as_str()),
+        claim: convert::claim(generation, &request.member_id, request.group_instance_id.as_ref()),
+        offsets,
+        retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != NO_RETENTION),
+        knows_member_epochs: version >= MEMBER_EPOCHS_SINCE,
+    }
+}

@@ -1,0 +1,207 @@
+//! OffsetFetch (O-621 to O-632, T-821, T-822).
+
+mod response;
+
+use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
+use kafka_protocol::protocol::StrBytes;
+
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, SortedSet};
+use oncelog_wire::guard::earlier::id_to_name;
+
+use super::convert;
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::large_responses::ListResponse;
+use super::rights::{Verdict, split};
+use super::topic_keys::Named;
+
+/// The first version that fetches several groups at once (O-631).
+pub(super) const BATCHED: i16 = 8;
+
+/// The request for one group. Without `topics` it selects every partition that has an offset (O-625).
+struct GroupQuery {
+    group: StrBytes,
+    member: Option<MemberClaim>,
+    topics: Option<Vec<Topic<i32>>>,
+}
+
+/// The result for one group.
+struct GroupLookup {
+    group: StrBytes,
+    topics: Result<Vec<Topic<(i32, OffsetLookup)>>, RefusedGroup>,
+    /// The named topics that the principal may not describe, and unknown topic ids.
+    denied: Vec<(Topic<i32>, Refusal)>,
+}
+
+/// A refused group and its requested partitions, which carry the error code in version 1 (O-621).
+struct RefusedGroup {
+    refusal: Refusal,
+    requested: Vec<Topic<i32>>,
+}
+
+/// A topic with a query or a result for each partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Topic<T> {
+    name: TopicName,
+    parts: Vec<T>,
+}
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: OffsetFetchRequest = call.decode()?;
+    let require_stable = request.require_stable;
+    let mut requested = SortedSet::new();
+    let (mut list, mut codes) = (ListResponse::new(ctx, call), Codes::new(ctx, call));
+    let rights = call.rights(ctx);
+    for query in queries(call.version, request) {
+        let first = requested.insert(query.group.clone());
+        let found = match rights.group(Operation::Describe, &query.group).and_then(|()| list.admit(0)) {
+            Err(refusal) => refused(query, refusal),
+            Ok(()) if first => look_up(ctx, call, query, require_stable).await,
+            // A repeated group is refused, because each entry would add all its offsets to the response.
+            Ok(()) => refused(query, Refusal::InvalidRequest),
+        };
+        if call.version < BATCHED {
+            return call.encode(&response::single_group(call.version, found, &mut codes));
+        }
+        list.push(&response::batched_group(call, found, &mut codes))?;
+    }
+    Ok(list.finish())
+}
+
+/// Returns the most memory that the offsets can take in the response.
+pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
+    let partitions = |query: &GroupQuery| {
+        query.topics.as_ref().map_or(usize::MAX, |topics| topics.iter().map(|topic| topic.parts.len()).sum())
+    };
+    let all = queries(call.version, call.decode()?).iter().map(partitions).fold(0, usize::saturating_add);
+    Ok(all.saturating_mul(ctx.config.groups.offset_metadata_max_bytes.saturating_mul(2).saturating_add(256)))
+}
+
+/// Whether every group and topic that the request names may be described (T-914).
+pub(super) fn authorize_all(ctx: &Ctx, call: &Call, request: OffsetFetchRequest) -> Verdict {
+    let (rights, catalog) = (call.rights(ctx), ctx.broker.catalog());
+    let authorize =
+        |topic: &Topic<i32>| Named::of_offsets(call, &topic.name).authorize(&catalog, rights, Operation::Describe);
+    queries(call.version, request).iter().try_for_each(|query| {
+        rights.group(Operation::Describe, &query.group)?;
+        query.topics.iter().flatten().try_for_each(authorize)
+    })
+}
+
+fn refused(query: GroupQuery, refusal: Refusal) -> GroupLookup {
+    let requested = query.topics.unwrap_or_default();
+    GroupLookup { group: query.group, topics: Err(RefusedGroup { refusal, requested }), denied: Vec::new() }
+}
+
+fn queries(version: i16, request: OffsetFetchRequest) -> Vec<GroupQuery> {
+    if version < BATCHED {
+        let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| Topic {
+            name: topic.name,
+            parts: topic.partition_indexes,
+        };
+        let topics = request.topics.map(|topics| distinct(topics.into_iter().map(topic)));
+        return vec![GroupQuery { group: request.group_id.0, member: None, topics }];
+    }
+    let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| Topic {
+        name: topic.name,
+        parts: topic.partition_indexes,
+    };
+    let group = |group: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup| GroupQuery {
+        group: group.group_id.0,
+        member: member(group.member_id.unwrap_or_default(), group.member_epoch),
+        topics: group.topics.map(|topics| distinct(topics.into_iter().map(topic))),
+    };
+    request.groups.into_iter().map(group).collect()
+}
+
+/// Tools and classic consumers name no member (O-627).
+fn member(id: StrBytes, epoch: i32) -> Option<MemberClaim> {
+    (!id.is_empty() || epoch >= 0).then(|| convert::claim(epoch, &id, None))
+}
+
+/// Removes duplicate partitions, because each four-byte entry would add the offset's metadata to the response.
+fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
+    let mut seen = SortedSet::new();
+    let once = |mut topic: Topic<i32>| {
+        topic.parts.retain(|index| seen.insert((topic.name.clone(), *index)));
+        topic
+    };
+    topics.map(once).collect()
+}
+
+async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool) -> GroupLookup {
+    let rights = call.rights(ctx);
+    let GroupQuery { group, member, topics } = query;
+    let id = GroupId::from(group.as_str());
+    let mut denied = Vec::new();
+    let topics = match topics {
+        None => {
+            let seen = ctx.broker.fetch_offsets(id, member, None, require_stable).await;
+            let is_visible = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
+            let catalog = ctx.broker.catalog();
+            let as_requested = |topic: Topic<_>| match catalog.topic(&topic.name) {
+                Some(known) if call.api.names_topics_by_id(call.version) => {
+                    Topic { name: convert::text(&id_to_name(known.id)).into(), ..topic }
+                }
+                Some(_) | None => topic,
+            };
+            seen.map(|seen| all(&catalog, seen).into_iter().filter(is_visible).map(as_requested).collect())
+                .map_err(|refusal| RefusedGroup { refusal, requested: Vec::new() })
+        }
+        Some(mut requested) => {
+            let catalog = ctx.broker.catalog();
+            // An unknown name has no offsets, but an unknown id is an error (O-622, O-624).
+            (requested, denied) = split(requested, |topic| match Named::of_offsets(call, &topic.name) {
+                Named::ByName(name) => rights.topic(Operation::Describe, name),
+                id @ Named::ById(_) => id.find(&catalog, rights, Operation::Describe).map(drop),
+            });
+            let ids = resolve(&requested, |name, index| Named::of_offsets(call, name).lookup(&catalog)?.part(index));
+            let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
+            match ctx.broker.fetch_offsets(id, member, Some(known), require_stable).await {
+                Ok(seen) => Ok(in_request_order(ids, seen)),
+                Err(refusal) => Err(RefusedGroup { refusal, requested }),
+            }
+        }
+    };
+    GroupLookup { group, topics, denied }
+}
+
+/// Groups all offsets by topic. A partition whose first offset is still pending in a transaction is reported as
+/// unstable with `require_stable`, and is otherwise omitted (T-822).
+fn all(catalog: &Catalog, seen: Vec<(PartitionId, OffsetLookup)>) -> Vec<Topic<(i32, OffsetLookup)>> {
+    let seen = seen.into_iter().filter(|(_, seen)| *seen != OffsetLookup::Absent);
+    let topics = convert::by_topic(catalog, seen).into_iter();
+    topics.map(|(name, parts)| Topic { name: convert::topic(&name), parts: parts.into_iter().collect() }).collect()
+}
+
+/// Looks up the id of each partition, which is `None` if it does not exist.
+fn resolve(
+    requested: &[Topic<i32>],
+    part_id: impl Fn(&str, i32) -> Option<PartitionId>,
+) -> Vec<Topic<(i32, Option<PartitionId>)>> {
+    let topic = |topic: &Topic<i32>| {
+        let find = |index: &i32| (*index, part_id(&topic.name, *index));
+        Topic { name: topic.name.clone(), parts: topic.parts.iter().map(find).collect() }
+    };
+    requested.iter().map(topic).collect()
+}
+
+/// Puts the offsets in request order. An unknown partition is reported as having no offset (O-622).
+fn in_request_order(
+    requested: Vec<Topic<(i32, Option<PartitionId>)>>,
+    seen: Vec<(PartitionId, OffsetLookup)>,
+) -> Vec<Topic<(i32, OffsetLookup)>> {
+    let mut seen: SortedMap<PartitionId, OffsetLookup> = seen.into_iter().collect();
+    let mut topic = |topic: Topic<(i32, Option<PartitionId>)>| {
+        let mut known =
+            |part: Option<PartitionId>| part.and_then(|part| seen.remove(&part)).unwrap_or(OffsetLookup::Absent);
+        let parts = topic.parts.into_iter().map(|(index, part)| (index, known(part))).collect();
+        Topic { name: topic.name, parts }
+    };
+    requested.into_iter().map(&mut topic).collect()
+}
+
+#[cfg(test)]
+mod tests;

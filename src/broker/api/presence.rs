@@ -1,0 +1,70 @@
+//! A request of a closed connection does nothing (V-134).
+//!
+//! A client closes its connection to give up its requests, and goes on without them. One that is applied later could
+//! join the client's next transaction. So after every wait that comes before a request is applied, [`Presence`] asks
+//! the socket whether the client is still there. A request that has not waited costs no system call.
+//!
+//! The end of the stream cannot arrive while the receive buffer is full, or through a proxy that has stalled.
+//! `runtime/aborts.rs` therefore protects transactions without relying on it.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{OnceLock, Weak};
+
+use oncelog_runtime::futures::noting_wait;
+
+/// The socket of a connection.
+pub trait Hangup: Send + Sync {
+    /// Whether the client has closed or reset the connection, even if bytes are still unread.
+    fn has_hung_up(&self) -> bool;
+}
+
+/// Whether the client of a connection still wants its requests.
+#[derive(Debug, Default)]
+pub struct Presence {
+    /// Absent for an in-process connection.
+    socket: OnceLock<Weak<dyn Hangup>>,
+    is_gone: AtomicBool,
+    aborts_before: AtomicU64,
+}
+
+impl Presence {
+    pub fn watch(&self, socket: Weak<dyn Hangup>) {
+        self.socket.get_or_init(|| socket);
+    }
+
+    /// Asks the socket, which takes a system call.
+    pub fn look(&self) {
+        let is_closed = |socket: &Weak<dyn Hangup>| socket.upgrade().is_none_or(|socket| socket.has_hung_up());
+        if !self.is_gone() && self.socket.get().is_some_and(is_closed) {
+            self.set_gone();
+        }
+    }
+
+    /// Awaits `step`, and then [looks](Self::look) if that was a wait.
+    pub async fn look_after<T>(&self, step: impl Future<Output = T>) -> T {
+        let (done, has_waited) = noting_wait(step).await;
+        if has_waited {
+            self.look();
+        }
+        done
+    }
+
+    pub fn set_gone(&self) {
+        self.is_gone.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the client is known to have left. That is final, so no request overtakes one that was dropped.
+    pub fn is_gone(&self) -> bool {
+        self.is_gone.load(Ordering::Relaxed)
+    }
+
+    /// Records the broker's count of aborts when bytes arrive on a connection that had none unread.
+    pub fn set_aborts_before(&self, count: u64) {
+        self.aborts_before.store(count, Ordering::Relaxed);
+    }
+
+    /// The number of aborts that are known to be older than the request that was read last.
+    pub fn aborts_before(&self) -> u64 {
+        self.aborts_before.load(Ordering::Relaxed)
+    }
+}

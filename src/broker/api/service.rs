@@ -1,0 +1,212 @@
+//! The interface between `net` and the handlers, which turn each request into a response, or into none.
+
+use oncelog_config::ListenerName;
+use oncelog_engine::TransactionalId;
+use oncelog_engine::access::Principal;
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_runtime::audit::ConsumerGuard;
+use oncelog_runtime::cluster::Login;
+use oncelog_runtime::log_reads::Transfer;
+use oncelog_runtime::rounds::{Rounds, Seat};
+use oncelog_runtime::share_groups::SessionsGuard;
+use oncelog_wire::Api;
+use oncelog_wire::fetch_response::Payload;
+
+use super::lease::Lease;
+use super::presence::Presence;
+use super::throttle::Mute;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use std::borrow::Cow;
+use std::future::Future;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock, Weak};
+
+/// A request in a supported version, whose body has passed [`oncelog_wire::guard`].
+#[derive(Debug, Clone)]
+pub struct Incoming {
+    pub api: Api,
+    pub version: i16,
+    pub correlation_id: i32,
+    /// The client chooses this freely, so it is never a metric label and is escaped in logs (C-119).
+    pub client_id: Option<Arc<str>>,
+    /// Every slice of the body keeps the whole frame alive, which the request budget may not count once the handler has
+    /// ended. Data that outlives the request must be copied.
+    pub body: Bytes,
+}
+
+/// The client of a connection.
+#[derive(Debug, Clone)]
+pub struct Peer {
+    pub address: SocketAddr,
+    pub listener: ListenerName,
+    /// A connection number that is unique within this process.
+    pub connection: u64,
+    pub local_port: u16,
+    /// The authenticated principal. Re-authentication cannot change it (S-816).
+    pub principal: Principal,
+    pub state: Arc<ConnectionState>,
+}
+
+/// A connection remembers a client id or transactional id of up to this length.
+pub const MAX_REMEMBERED_ID_BYTES: usize = 256;
+
+/// What the requests of one connection leave behind for later ones.
+#[derive(Debug, Default)]
+pub struct ConnectionState {
+    pub mute: Mute,
+    pub presence: Presence,
+    pub seat: Arc<Seat>,
+    /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
+    pub lease: Mutex<Weak<Lease>>,
+    /// The name and version of the client's software, from its first ApiVersions request that has them.
+    pub software: OnceLock<(String, String)>,
+    /// The client as its first transactional request named it. Later requests rarely use another client id.
+    pub txn_client: OnceLock<Arc<TxnClient>>,
+    /// The first transactional id that it named, which later requests share.
+    pub transactional_id: OnceLock<TransactionalId>,
+    /// Set once the connection has opened a share session.
+    pub share_sessions: OnceLock<SessionsGuard>,
+    /// Set once the client has fetched on this connection, or has committed on it as a consumer.
+    pub consumer: OnceLock<ConsumerGuard>,
+    pub sent_away: Mutex<oncelog_engine::fetch::replicas::SentAway>,
+    /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
+    pub credential: OnceLock<&'static str>,
+    /// Set once this broker has refused a Produce as a follower.
+    pub has_refused_produce: OnceLock<()>,
+}
+
+impl Peer {
+    /// How the client has got its principal, as in [`Login::credential`].
+    pub fn credential(&self) -> &'static str {
+        self.state.credential.get().copied().unwrap_or(Login::ANONYMOUS)
+    }
+
+    /// Returns the principal, which is `User:ANONYMOUS` without SASL or a client certificate (S-801).
+    pub const fn principal(&self) -> &Principal {
+        &self.principal
+    }
+}
+
+/// What `net` does about a request that has been handled.
+#[derive(Debug)]
+pub enum Handled {
+    /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
+    Response(Vec<Bytes>),
+    /// A body so short that it is cheaper to copy it behind its header.
+    Short(Vec<u8>),
+    /// A Fetch response with some records still in their segment files.
+    WithFiles(Vec<Piece>),
+    /// No response is sent, because the request is a Produce with acks=0 (V-135), or its client has left (V-134).
+    Nothing,
+    /// Closes the connection after the earlier responses are written, and logs the reason. Examples are a body that
+    /// does not decode (V-104) and an error with acks=0 (T-312).
+    Close(Cow<'static, str>),
+}
+
+/// See [`Handled::Short`].
+pub const SHORT_RESPONSE_BYTES: usize = 512;
+
+impl Handled {
+    pub fn of_body(body: Vec<u8>) -> Self {
+        if body.len() <= SHORT_RESPONSE_BYTES { Self::Short(body) } else { Self::Response(vec![body.into()]) }
+    }
+
+    /// Copies the body of a response that is wholly in memory.
+    pub fn to_body(&self) -> Option<Bytes> {
+        match self {
+            Self::Response(pieces) => Some(pieces.concat().into()),
+            Self::Short(body) => Some(Bytes::copy_from_slice(body)),
+            Self::WithFiles(_) | Self::Nothing | Self::Close(_) => None,
+        }
+    }
+}
+
+impl From<Vec<Piece>> for Handled {
+    fn from(pieces: Vec<Piece>) -> Self {
+        let in_memory: Option<Vec<Bytes>> = pieces.iter().map(|piece| piece.in_memory().cloned()).collect();
+        in_memory.map_or(Self::WithFiles(pieces), Self::Response)
+    }
+}
+
+/// A piece of a response.
+#[derive(Debug)]
+pub enum Piece {
+    Bytes(Bytes),
+    /// Batches in a segment file.
+    File(Transfer),
+}
+
+impl From<Bytes> for Piece {
+    fn from(bytes: Bytes) -> Self {
+        Self::Bytes(bytes)
+    }
+}
+
+impl Payload for Piece {
+    fn size(&self) -> usize {
+        match self {
+            Self::Bytes(bytes) => bytes.len(),
+            Self::File(transfer) => transfer.remaining(),
+        }
+    }
+
+    fn in_memory(&self) -> Option<&Bytes> {
+        match self {
+            Self::Bytes(bytes) => Some(bytes),
+            Self::File(_) => None,
+        }
+    }
+}
+
+/// A running handler. It is dropped when the client disconnects, so it must be cancel-safe.
+pub type HandlerFuture = Pin<Box<dyn Future<Output = Handled> + Send>>;
+
+pub trait Service: Send + Sync + 'static {
+    /// Starts a request. The futures of a connection are first polled at once and in request order, so messages that
+    /// they send to an owner before their first wait arrive in that order (V-133).
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
+
+    /// Refuses an oversized Produce request whose records [`oncelog_wire::skim`] has discarded.
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
+
+    /// The rounds that run connections with small requests. Without them, each runs on its own task.
+    fn rounds(&self) -> Option<&Arc<Rounds>> {
+        None
+    }
+
+    /// In cluster mode, resolves with the reason once the connection's client should look for another broker.
+    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+        None
+    }
+
+    /// In cluster mode, why the broker's credentials may be out of date.
+    fn outage(&self) -> Option<String> {
+        None
+    }
+
+    /// Whether it is a leader that has lost its database, and only tells clients to look for another. It logs them in for
+    /// that. If its credentials are out of date, another broker has led, and this process serves nothing again.
+    fn only_redirects(&self) -> bool {
+        false
+    }
+
+    /// No further request of this connection follows.
+    fn closed(&self, _peer: &Peer) {}
+
+    /// Whether any request is waiting for memory that unwritten responses hold.
+    fn has_memory_waiters(&self) -> bool {
+        false
+    }
+
+    /// How many topics and partitions exist.
+    fn catalog_entries(&self) -> usize {
+        0
+    }
+
+    /// See [`Presence::set_aborts_before`].
+    fn abort_count(&self) -> u64 {
+        0
+    }
+}

@@ -1,0 +1,163 @@
+//! ShareFetch (78) and ShareAcknowledge (79), which is a ShareFetch that only acknowledges (G-703 to G-707).
+
+mod take;
+
+use oncelog_engine::access::Operation;
+use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
+use oncelog_engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
+use oncelog_engine::{PartitionId, Refusal, SortedMap, TopicId};
+use oncelog_wire::Api;
+use oncelog_wire::share::{ShareLimits, ShareRequest, ShareResponse, SharedRecords};
+
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
+use super::service::Handled;
+use super::throttle::FetchQuota;
+use super::topic_keys::Named;
+use take::{Taken, Taker};
+
+/// What the response says about each partition, by topic id and index.
+type Results = SortedMap<(TopicId, i32), PartitionResult>;
+
+#[derive(Default)]
+struct PartitionResult {
+    fetch_refusal: Option<Refusal>,
+    ack_refusal: Option<Refusal>,
+    taken: Taken,
+}
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request = decode(call)?;
+    let response = serve(ctx, call, request).await.unwrap_or_else(|refusal| {
+        // These requests go to the partition's leader, so clients expect no error of a coordinator.
+        let refusal = if refusal == Refusal::NotCoordinator { Refusal::ShareSessionNotFound } else { refusal };
+        ShareResponse { error_code: Codes::new(ctx, call).of(Some(refusal)), ..ShareResponse::default() }
+    });
+    Ok(Handled::Response(response.write(call.api, call.version)))
+}
+
+pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
+    ShareRequest::read(call.api, call.version, &call.body()).map_err(undecodable)
+}
+
+async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {
+    let (epoch, limits) = (check(call, &request)?, request.limits);
+    if epoch == SessionEpoch::Open {
+        call.peer.state.share_sessions.get_or_init(|| ctx.broker.guard_share_sessions(call.peer.connection));
+    }
+    let mut results = Results::new();
+    let (session, acked) = session_request(ctx, call, request, &mut results);
+    let Begun { acks, ticket, view } = ctx.broker.begin_share_request(session).await?;
+    for (name, result) in acked.into_iter().zip(acks) {
+        results.entry(name).or_default().ack_refusal = result.err();
+    }
+    let (lock_duration_ms, mut throttle_ms) = (view.settings.lock_duration_ms, 0);
+    if epoch != SessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
+        let quota = FetchQuota::of(ctx, call);
+        throttle_ms = quota.held_back().unwrap_or(0);
+        if throttle_ms == 0 {
+            // A client must hear of a failed partition without delay.
+            let may_wait = results.values().all(|result| result.fetch_refusal.is_none());
+            let taker = Taker::new(ctx, call, ticket, limits, quota.max_bytes());
+            let taken = taker.take(view, turn_of(epoch), may_wait).await;
+            throttle_ms = quota.served(|| taken.iter().flat_map(|(_, one)| one).map(|one| one.records.len()).sum());
+            add_taken(ctx, taken, &mut results);
+        }
+    }
+    Ok(ShareResponse { throttle_ms, error_code: 0, lock_duration_ms, topics: topics(ctx, call, results) })
+}
+
+/// Checks what needs no session (G-703).
+fn check(call: &Call, request: &ShareRequest) -> Result<SessionEpoch, Refusal> {
+    let epoch = SessionEpoch::of(request.epoch);
+    let has_acks = request.topics.iter().flat_map(|(_, partitions)| partitions).any(|one| !one.acks.is_empty());
+    let fetches = ShareLimits { is_strict: false, ..request.limits } != ShareLimits::default();
+    if !is_valid_id(&request.group) || !is_valid_id(&request.member) || (request.is_renewal && fetches) {
+        return Err(Refusal::InvalidRequest);
+    }
+    match epoch {
+        SessionEpoch::Open if call.api == Api::ShareAcknowledge => Err(Refusal::InvalidShareSessionEpoch),
+        SessionEpoch::Open if has_acks => Err(Refusal::InvalidRequest),
+        SessionEpoch::Open | SessionEpoch::Continue(_) | SessionEpoch::Close => Ok(epoch),
+    }
+}
+
+/// Returns a number that changes with each request of a session.
+fn turn_of(epoch: SessionEpoch) -> usize {
+    match epoch {
+        SessionEpoch::Continue(epoch) => usize::try_from(epoch).unwrap_or(0),
+        SessionEpoch::Open | SessionEpoch::Close => 0,
+    }
+}
+
+/// Resolves the partitions, and enters each in `results`. Also returns the names of those whose acknowledgments go to the
+/// coordinator.
+fn session_request(
+    ctx: &Ctx,
+    call: &Call,
+    request: ShareRequest,
+    results: &mut Results,
+) -> (SessionRequest, Vec<(TopicId, i32)>) {
+    let (catalog, is_fetch) = (ctx.broker.catalog(), call.api == Api::ShareFetch);
+    let part_of = |id: TopicId, index: i32| catalog.topic_by_id(id)?.part(index);
+    let forgotten = request.forgotten.iter().flat_map(|(id, indexes)| indexes.iter().map(move |index| (*id, *index)));
+    let mut session = SessionRequest {
+        key: (request.group.into(), request.member.into()),
+        epoch: SessionEpoch::of(request.epoch),
+        connection: call.peer.connection,
+        added: Vec::new(),
+        forgotten: forgotten.filter_map(|(id, index)| part_of(id, index)).collect(),
+        acks: Vec::new(),
+    };
+    // The entries of one partition are joined, because the coordinator goes through its window for each.
+    let mut listed: SortedMap<(TopicId, i32), Vec<AckBatch>> = SortedMap::new();
+    for (id, partitions) in request.topics {
+        partitions.into_iter().for_each(|one| listed.entry((id, one.index)).or_default().extend(one.acks));
+    }
+    let mut acked = Vec::new();
+    for ((id, index), acks) in listed {
+        // A denied partition joins the session too, because the client will not name it again once it is allowed.
+        session.added.extend(part_of(id, index).filter(|_| is_fetch));
+        let topic = Named::ById(id).find(&catalog, call.rights(ctx), Operation::Read);
+        let part = topic.and_then(|topic| topic.part(index).ok_or(Refusal::UnknownTopicOrPartition));
+        let result = results.entry((id, index)).or_default();
+        result.fetch_refusal = part.err().filter(|_| is_fetch);
+        match part.and_then(|part| AckBatch::check(&acks, request.is_renewal).map(|()| part)) {
+            Ok(_) if acks.is_empty() => {}
+            Err(_) if acks.is_empty() && is_fetch => {}
+            Ok(part) => {
+                session.acks.push((part, acks));
+                acked.push((id, index));
+            }
+            Err(refusal) => result.ack_refusal = Some(refusal),
+        }
+    }
+    (session, acked)
+}
+
+fn add_taken(ctx: &Ctx, taken: Vec<(PartitionId, Result<Taken, Refusal>)>, results: &mut Results) {
+    let catalog = ctx.broker.catalog();
+    for (part, taken) in taken {
+        let Some((topic, index)) = catalog.part(part) else { continue };
+        let result = results.entry((topic.id, index)).or_default();
+        match taken {
+            Ok(taken) => {
+                ctx.broker.metrics().topic(&topic.name).fetched(u64::try_from(taken.records.len()).unwrap_or(0));
+                result.taken = taken;
+            }
+            Err(refusal) => result.fetch_refusal = Some(refusal),
+        }
+    }
+}
+
+fn topics(ctx: &Ctx, call: &Call, results: Results) -> Vec<(TopicId, Vec<SharedRecords>)> {
+    let (mut codes, mut topics) = (Codes::new(ctx, call), Vec::<(TopicId, Vec<SharedRecords>)>::new());
+    for ((id, index), PartitionResult { fetch_refusal, ack_refusal, taken }) in results {
+        let (error_code, ack_code) = (codes.of(fetch_refusal), codes.of(ack_refusal));
+        let partition = SharedRecords { index, error_code, ack_code, records: taken.records, acquired: taken.acquired };
+        match topics.last_mut().filter(|(last, _)| *last == id) {
+            Some((_, partitions)) => partitions.push(partition),
+            None => topics.push((id, vec![partition])),
+        }
+    }
+    topics
+}

@@ -1,0 +1,370 @@
+//! Reads and acquires the records of a ShareFetch, and waits for them if there are none (G-704, G-705).
+
+use std::ops::Range;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+
+use oncelog_engine::access::Operation;
+use oncelog_engine::coordinator::share_groups::Placement;
+use oncelog_engine::fetch::Isolation;
+use oncelog_engine::group::OffsetReset;
+use oncelog_engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
+use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
+use oncelog_runtime::futures::{first, join_all};
+use oncelog_runtime::log_reads::{Batches, Portion, ReadRange, Reserved};
+use oncelog_runtime::partition::published::Published;
+use oncelog_runtime::readable::{Readable, bounds_at, whole_bounds};
+use oncelog_wire::share::ShareLimits;
+
+use crate::api::fetch::DOWNLOAD_PAUSE;
+use crate::api::{Call, Ctx};
+
+/// The most that is read for one response, unless its first batch is larger. Clients allow 50 MB by default, but
+/// take only 500 records.
+const READ_BYTES: usize = 4 << 20;
+
+/// How often a request reads on without waiting after it has found only markers, gaps and aborted records.
+const MAX_SKIPS: usize = 64;
+
+/// The records that a partition contributes to the response.
+#[derive(Default)]
+pub(super) struct Taken {
+    pub(super) records: Bytes,
+    pub(super) acquired: Vec<Acquired>,
+}
+
+type Results = Vec<(PartitionId, Result<Taken, Refusal>)>;
+
+/// One ShareFetch after its acknowledgments.
+pub(super) struct Taker<'a> {
+    ctx: &'a Ctx,
+    call: &'a Call,
+    ticket: Ticket,
+    allowance: Allowance,
+    max_bytes: usize,
+    max_wait: Duration,
+    logs: SortedMap<PartitionId, Log>,
+    /// Once this has an entry, the response is sent.
+    results: Results,
+    awaits_download: bool,
+}
+
+struct Log {
+    readable: Readable,
+    watch: watch::Receiver<Published>,
+}
+
+/// The records of a partition that might be acquired.
+struct Unread {
+    part: PartitionId,
+    position: Offset,
+    /// Above `position` if records were deleted before the group got them.
+    from: Offset,
+    limit: Offset,
+}
+
+impl<'a> Taker<'a> {
+    pub(super) fn new(ctx: &'a Ctx, call: &'a Call, ticket: Ticket, limits: ShareLimits, quota_bytes: usize) -> Self {
+        Self {
+            ctx,
+            call,
+            ticket,
+            allowance: Allowance::of(limits.max_records, !limits.is_strict),
+            max_bytes: usize::try_from(limits.max_bytes)
+                .unwrap_or(0)
+                .min(ctx.config.net.max_fetch_bytes)
+                .min(quota_bytes),
+            max_wait: Duration::from_millis(u64::try_from(limits.max_wait_ms).unwrap_or(0)),
+            logs: SortedMap::new(),
+            results: Vec::new(),
+            awaits_download: false,
+        }
+    }
+
+    /// Returns the partitions that have records or have failed. `turn` picks the partition to read first, so that none
+    /// is starved.
+    pub(super) async fn take(mut self, view: SessionView, turn: usize, may_wait: bool) -> Results {
+        // The acknowledgments are stored, and their results must reach the client. If the coordinator refuses a later
+        // step, because the disk is full or the broker stops, the response therefore only lacks records.
+        if let Err(refusal) = self.take_or_wait(view, turn, may_wait).await {
+            self.ctx.broker.metrics().request_refused(self.call.api.key(), refusal);
+            let unserved = self.logs.keys().map(|part| (*part, Err(Refusal::KafkaStorageError)));
+            self.results.extend(unserved);
+        }
+        self.results
+    }
+
+    async fn take_or_wait(&mut self, mut view: SessionView, turn: usize, may_wait: bool) -> Result<(), Refusal> {
+        let broker = &self.ctx.broker;
+        let mut timeout = pin!(tokio::time::sleep(if may_wait { self.max_wait } else { Duration::ZERO }));
+        self.open(&view).await;
+        let mut skips = 0..MAX_SKIPS;
+        loop {
+            view = self.place(view).await?;
+            let has_offered = self.read_and_acquire(&view, turn).await?;
+            if !self.results.is_empty() {
+                return Ok(());
+            }
+            if has_offered && skips.next().is_some() {
+                let before = std::mem::replace(&mut view, broker.share_view(self.ticket.clone(), Vec::new()).await?);
+                if view != before {
+                    continue;
+                }
+            }
+            if !self.call.may_wait(self.max_wait) {
+                return Ok(());
+            }
+            // Without positions, the session has passed to another request, or has no partitions.
+            let (is_idle, awaits_download) = (view.positions.is_empty(), std::mem::take(&mut self.awaits_download));
+            let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
+            let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
+            let grown = watched.map(|(_, log)| log.watch.changed()).collect();
+            tokio::select! {
+                biased;
+                () = timeout.as_mut() => return Ok(()),
+                () = broker.stopping() => return Ok(()),
+                _ = first(grown) => {}
+                () = tokio::time::sleep(DOWNLOAD_PAUSE), if awaits_download => {}
+                changed = broker.share_view_changed(self.ticket.clone(), Arc::new(view)), if !is_idle => changed?,
+            }
+            // Records that are locked for a client that has left would lose one of their deliveries (V-134).
+            self.call.peer.state.presence.look();
+            if self.call.peer.state.presence.is_gone() {
+                return Ok(());
+            }
+            view = broker.share_view(self.ticket.clone(), Vec::new()).await?;
+        }
+    }
+
+    /// Opens the session's partitions. The Read permission is checked on every request.
+    async fn open(&mut self, view: &SessionView) {
+        let (broker, catalog) = (&self.ctx.broker, self.ctx.broker.catalog());
+        let mut may_read = self.call.rights(self.ctx).topics(Operation::Read);
+        let (mut opened, mut unloaded) = (Vec::new(), Vec::new());
+        for (part, _) in &view.positions {
+            let Some((topic, _)) = catalog.part(*part) else { continue };
+            match may_read(topic.name.as_str()).map_or_else(|denied| Some(Err(denied)), |()| broker.readable_now(*part))
+            {
+                Some(readable) => opened.push((*part, readable)),
+                None => unloaded.push(*part),
+            }
+        }
+        let loaded = join_all(unloaded.iter().map(|part| broker.readable_within(*part, self.max_wait)).collect()).await;
+        for (part, readable) in opened.into_iter().chain(unloaded.into_iter().zip(loaded)) {
+            match readable {
+                Ok(readable) => drop(self.logs.insert(part, Log { watch: readable.watch(), readable })),
+                Err(refusal) => self.results.push((part, Err(refusal))),
+            }
+        }
+    }
+
+    fn fail(&mut self, part: PartitionId, refusal: Refusal) {
+        // Java's share consumer throws at this code, and the records are only being downloaded.
+        if refusal == Refusal::RequestTimedOut {
+            self.awaits_download = true;
+            return;
+        }
+        self.logs.remove(&part);
+        self.results.push((part, Err(refusal)));
+    }
+
+    /// Returns the view after the group has got the start offsets that it lacks.
+    async fn place(&mut self, view: SessionView) -> Result<SessionView, Refusal> {
+        let placements = self.placements(&view).await;
+        if placements.is_empty() {
+            return Ok(view);
+        }
+        let view = self.ctx.broker.share_view(self.ticket.clone(), placements.clone()).await?;
+        // Only the limit on memory leaves a partition without its start offset.
+        for placement in placements.iter().filter(|one| view.position(one.part) == Some(Position::Unstarted)) {
+            self.fail(placement.part, Refusal::PolicyViolation);
+        }
+        Ok(view)
+    }
+
+    /// Works out where the group starts in the partitions that it has not read before. It also brings the group back
+    /// from beyond the end of a log, where it would miss the records that are written next.
+    async fn placements(&mut self, view: &SessionView) -> Vec<Placement> {
+        let mut placements = Vec::new();
+        for (part, seen) in view.positions.iter().copied() {
+            let Some(log) = self.logs.get(&part) else { continue };
+            let end = whole_bounds(&log.watch.borrow()).map(|bounds| bounds.high_watermark);
+            let offset = match (seen, end) {
+                (Position::Unstarted, _) => {
+                    self.start(&log.readable, view.settings.offset_reset, view.settings.isolation).await
+                }
+                (Position::At(position), Ok(end)) if position > end => {
+                    let group = self.ticket.key.0.as_str();
+                    tracing::info!(?group, part = part.0, position, end, "a share group returns to the end of a log");
+                    Ok(end)
+                }
+                (Position::At(_) | Position::Blocked, _) => continue,
+            };
+            match offset {
+                Ok(offset) => placements.push(Placement { part, seen, offset }),
+                // Records were deleted during the search. Clients retry on this error.
+                Err(Refusal::OffsetOutOfRange) => self.fail(part, Refusal::KafkaStorageError),
+                Err(refusal) => self.fail(part, refusal),
+            }
+        }
+        placements
+    }
+
+    /// With `read_committed`, the latest offset is the last stable one, so that no open transaction is read in part.
+    async fn start(&self, readable: &Readable, reset: OffsetReset, isolation: Isolation) -> Result<Offset, Refusal> {
+        let bounds = whole_bounds(&readable.published)?;
+        let latest = bounds.limit(isolation);
+        match reset {
+            OffsetReset::Earliest => Ok(bounds.log_start),
+            OffsetReset::Latest => Ok(latest),
+            OffsetReset::ByDuration { ms } => {
+                let since_ms = self.ctx.broker.clock().now().wall_ms.saturating_sub(ms).max(0);
+                let found = self.ctx.broker.find_time(readable, since_ms, bounds.log_start..latest).await?;
+                Ok(found.map_or(latest, |found| found.offset))
+            }
+        }
+    }
+
+    /// Takes a new view of every log, and returns the partitions in which the group is not at the end.
+    fn unread(&mut self, view: &SessionView) -> Vec<Unread> {
+        let mut unread = Vec::new();
+        for (part, position) in &view.positions {
+            let Some(log) = self.logs.get_mut(part) else { continue };
+            let published = *log.watch.borrow_and_update();
+            let Position::At(position) = *position else { continue };
+            match bounds_at(&published, position, view.settings.isolation) {
+                Ok(bounds) => {
+                    let (from, limit) = (position.max(bounds.log_start), bounds.limit(view.settings.isolation));
+                    unread.extend((position < from.max(limit)).then_some(Unread {
+                        part: *part,
+                        position,
+                        from,
+                        limit,
+                    }));
+                }
+                Err(refusal) => self.fail(*part, refusal),
+            }
+        }
+        unread
+    }
+
+    /// Returns whether it has offered the coordinator anything.
+    async fn read_and_acquire(&mut self, view: &SessionView, turn: usize) -> Result<bool, Refusal> {
+        let mut unread = self.unread(view);
+        let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(false) };
+        unread.rotate_left(turn);
+        let presence = &self.call.peer.state.presence;
+        let reserved = presence.look_after(self.call.reserve_records(self.ctx, self.max_bytes.min(READ_BYTES))).await;
+        let (isolation, records) = (view.settings.isolation, self.allowance.records);
+        let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, isolation, records, is_first: true };
+        let (mut offers, mut read) = (Vec::new(), Vec::new());
+        for unread in &unread {
+            let Some(log) = self.logs.get(&unread.part).filter(|_| reader.wants_more()) else { continue };
+            // The aborted transactions may lack one whose records were compacted away after they were read.
+            let offer = loop {
+                let (layout, before) = (log.readable.layout(), (reader.records, reader.is_first));
+                let offer = reader.offer(&log.readable, unread).await;
+                if log.readable.layout() == layout {
+                    break offer;
+                }
+                (reader.records, reader.is_first) = before;
+            };
+            match offer {
+                Ok(Some((offer, bytes))) => {
+                    offers.push((unread.part, offer));
+                    read.push((unread.part, bytes));
+                }
+                // The log start has just moved, which the watch reports.
+                Ok(None) | Err(Refusal::OffsetOutOfRange) => {}
+                Err(refusal) => self.fail(unread.part, refusal),
+            }
+        }
+        drop(reader);
+        if offers.is_empty() || presence.is_gone() {
+            return Ok(false);
+        }
+        let acquired = self.ctx.broker.acquire(self.ticket.clone(), offers, self.allowance).await?;
+        for ((part, bytes), acquired) in read.into_iter().zip(acquired).filter(|(_, acquired)| !acquired.is_empty()) {
+            let records = bytes.slice(bytes_to_send(&bytes, &acquired));
+            self.results.push((part, Ok(Taken { records, acquired })));
+        }
+        Ok(true)
+    }
+}
+
+/// Reads the partitions of one attempt within one reservation.
+struct Reader<'a> {
+    ctx: &'a Ctx,
+    call: &'a Call,
+    reserved: Reserved,
+    isolation: Isolation,
+    /// How many more records are worth reading.
+    records: i64,
+    /// Whether no memory is bound to records yet.
+    is_first: bool,
+}
+
+impl Reader<'_> {
+    fn wants_more(&self) -> bool {
+        self.records > 0 && (self.is_first || self.reserved.bytes() > 0)
+    }
+
+    /// Returns `None` if nothing is known about the records at the position.
+    async fn offer(&mut self, readable: &Readable, unread: &Unread) -> Result<Option<(Offer, Bytes)>, Refusal> {
+        let Unread { position, from, limit, .. } = *unread;
+        let mut batches = self.read(readable, from..limit.min(from.saturating_add(self.records)), usize::MAX).await?;
+        if batches.bytes.is_empty() {
+            // The next batch ends beyond the wanted records, or compaction has left none among them.
+            batches = self.read(readable, from..limit, 0).await?;
+        }
+        let Batches { bytes, next_offset } = batches;
+        let aborted = match self.isolation {
+            Isolation::ReadCommitted if !bytes.is_empty() => {
+                self.ctx.broker.aborted(readable, from, next_offset).await?
+            }
+            Isolation::ReadCommitted | Isolation::ReadUncommitted => Vec::new(),
+        };
+        if next_offset == position {
+            return Ok(None);
+        }
+        let batches = bytes.clone();
+        let describe =
+            move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
+        let offer = if Offer::takes_long(&bytes) {
+            self.ctx.broker.codec_pool().work(move |_| Some(describe())).await.ok_or(Refusal::KafkaStorageError)??
+        } else {
+            describe()?
+        };
+        self.records = self.records.saturating_sub(offer.records());
+        self.is_first &= bytes.is_empty();
+        Ok(Some((offer, self.reserved.bind(bytes))))
+    }
+
+    /// Reads at least one batch, unless that exceeds the memory and the request holds records already.
+    async fn read(
+        &mut self,
+        readable: &Readable,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+    ) -> Result<Batches, Refusal> {
+        let (from, limit, reserved_bytes) = (offsets.start, offsets.end, self.reserved.bytes());
+        let max_bytes = max_bytes.min(reserved_bytes);
+        let mut range = ReadRange { from, limit, max_bytes, at_least_one: true, reserved_bytes };
+        loop {
+            let bytes = match self.ctx.broker.read(readable, range).await? {
+                Portion::Batches(batches) => return Ok(batches),
+                Portion::Larger(_) if !self.is_first => return Ok(Batches { bytes: Bytes::new(), next_offset: from }),
+                Portion::Larger(header) => header.size().unwrap_or(0),
+            };
+            if !self.reserved.grow_to(bytes) {
+                self.reserved.release();
+                self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
+            }
+            range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! TxnOffsetCommit (T-241 to T-244).
+
+use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic;
+use kafka_protocol::messages::txn_offset_commit_response::{
+    TxnOffsetCommitResponsePartition as PartitionResult, TxnOffsetCommitResponseTopic as TopicResult,
+};
+use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+
+use oncelog_engine::txn::ConsumerOffset;
+use oncelog_engine::{GroupId, PartitionId, Refusal};
+use oncelog_runtime::messages::StageOffsets;
+use oncelog_wire::guard::earlier::name_to_id;
+use oncelog_wire::staged_offsets::write_staged_offsets;
+
+use super::commit_entries::{CommitEntries, CommitEntry};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::service::Handled;
+use super::topic_keys::Named;
+use super::traces::TraceFact;
+
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+    let request: TxnOffsetCommitRequest = call.decode()?;
+    let catalog = ctx.broker.catalog();
+    call.trace(TraceFact::Transaction(&request.transactional_id));
+    call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
+    call.trace_partitions(
+        named(&request.topics).map(|one| (Named::of_offsets(call, one.topic).name(&catalog), one.index)),
+    );
+    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
+    let verdict = match entries.take_accepted() {
+        None => Ok(()),
+        Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
+        Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
+    };
+    let mut codes = Codes::new(ctx, call);
+    respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
+}
+
+/// `codes` has the error code of each partition, in request order.
+pub(super) fn respond(
+    call: &Call,
+    topics: Vec<TxnOffsetCommitRequestTopic>,
+    codes: &mut dyn Iterator<Item = i16>,
+) -> HandlerResult {
+    let result = |(index, code)| PartitionResult::default().with_partition_index(index).with_error_code(code);
+    let results = topics.into_iter().map(|topic| {
+        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+        let partitions = indexes.zip(&mut *codes).map(result).collect();
+        TopicResult::default().with_name(topic.name).with_partitions(partitions)
+    });
+    if !call.api.names_topics_by_id(call.version) {
+        return call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()));
+    }
+    // The codec lacks the version with topic ids.
+    let codes =
+        |topic: &TopicResult| topic.partitions.iter().map(|one| (one.partition_index, one.error_code)).collect();
+    let by_id = results.map(|topic| (name_to_id(&topic.name), codes(&topic)));
+    Ok(Handled::Response(write_staged_offsets(by_id.collect())))
+}
+
+fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
+    topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| CommitEntry {
+            topic: topic.name.as_str(),
+            index: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: partition.committed_metadata.as_deref(),
+        })
+    })
+}
+
+/// Versions 0 to 2 carry no member id or generation, so the group cannot fence them (T-244).
+fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, call: &Call) -> StageOffsets {
+    StageOffsets {
+        id: call.transactional_id(&request.transactional_id),
+        producer: convert::producer(request.producer_id, request.producer_epoch),
+        group: GroupId::from(request.group_id.as_str()),
+        claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
+        offsets,
+        protocol: call.api.txn_protocol(call.version),
+        client: call.client(),
+    }
+}

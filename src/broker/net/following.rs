@@ -1,0 +1,344 @@
+//! Serves the Kafka connections of a cluster's broker. While it follows, a request is answered as `api/routing.rs` says, or
+//! is forwarded. Once it leads, the same connections reach its own handlers, until it resigns.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use oncelog_config::Config;
+use oncelog_engine::{Refusal, SortedMap};
+use oncelog_metrics::{FollowerResult, Metrics};
+use oncelog_runtime::cluster::{Description, Lead, Membership, RESIGNING};
+use oncelog_runtime::response_memory::{Lane, ResponseMemory};
+use oncelog_runtime::rounds::Rounds;
+use oncelog_wire::Api;
+use oncelog_wire::header::{self, RequestHeader};
+
+use super::tunnel::{Dialer, Hello, Reached, Tunnel};
+use crate::api::Call;
+use crate::api::routing::{self, Route};
+use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
+
+/// A tunnel takes one of the leader's connections, and most clients need theirs only now and then.
+const IDLE: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub struct Following(Arc<Shared>);
+
+struct Shared {
+    config: Arc<Config>,
+    metrics: Arc<Metrics>,
+    dialer: Arc<Dialer>,
+    /// Those of the follower, which get only Fetch.
+    reader: Arc<dyn Service>,
+    handlers: OnceLock<Arc<dyn Service>>,
+    rounds: Arc<Rounds>,
+    /// The unused tunnel of each connection, and since when. One in use belongs to its request, and ends with it.
+    idle: Mutex<SortedMap<u64, (Box<Tunnel>, Instant)>>,
+    responses: ResponseMemory,
+}
+
+impl Following {
+    pub fn new(
+        config: Arc<Config>,
+        metrics: Arc<Metrics>,
+        dialer: Arc<Dialer>,
+        rounds: Arc<Rounds>,
+        reader: Arc<dyn Service>,
+    ) -> Self {
+        let responses = ResponseMemory::of(config.memory.answer_bytes);
+        Self(Arc::new(Shared {
+            config,
+            metrics,
+            dialer,
+            rounds,
+            reader,
+            handlers: OnceLock::new(),
+            idle: Mutex::default(),
+            responses,
+        }))
+    }
+
+    /// Call this before the lead becomes [`Lead::Own`].
+    pub fn lead_with(&self, handlers: Arc<dyn Service>) {
+        self.0.handlers.get_or_init(|| handlers);
+    }
+
+    /// Closes the tunnels that have been idle for long, or that lead to an earlier leader.
+    pub fn sweep(&self) {
+        let lead = self.0.membership().lead();
+        self.0.idle.lock().retain(|_, (tunnel, since)| tunnel.lead == lead && since.elapsed() < IDLE);
+    }
+
+    /// Returns the handlers, unless the request is a Produce that could overtake one that was refused before.
+    fn handlers_for(&self, peer: &Peer, api: Api) -> Option<&Arc<dyn Service>> {
+        self.0.leading().filter(|_| api != Api::Produce || peer.state.has_refused_produce.get().is_none())
+    }
+
+    /// Never waits, so that pipelined requests stay in order.
+    fn refuse_produce(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        peer.state.has_refused_produce.get_or_init(|| ());
+        let refused = self.0.leading().is_none().then(|| self.0.answer(peer, request)).flatten();
+        let handled = refused.unwrap_or(Handled::Close("a Produce came while this broker did not lead".into()));
+        Box::pin(std::future::ready(handled))
+    }
+}
+
+impl Service for Following {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        match self.handlers_for(peer, request.api) {
+            Some(handlers) => handlers.call(peer, request),
+            None if request.api == Api::Produce => self.refuse_produce(peer, request),
+            None if self.0.serves_records(peer, &request) => {
+                self.0.metrics.follower_request(FollowerResult::Answered);
+                self.0.reader.call(peer, request)
+            }
+            None => Box::pin(Arc::clone(&self.0).serve(Arc::clone(peer), request)),
+        }
+    }
+
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        match self.handlers_for(peer, request.api) {
+            Some(handlers) => handlers.refuse_long(peer, request),
+            None => self.refuse_produce(peer, request),
+        }
+    }
+
+    fn rounds(&self) -> Option<&Arc<Rounds>> {
+        Some(&self.0.rounds)
+    }
+
+    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+        let as_leader = || self.0.handlers.get().and_then(|handlers| handlers.cut_off());
+        let as_follower = async move {
+            tokio::select! {
+                biased;
+                _ = self.0.membership().view_when(|view| view.lead == Lead::Own) => {}
+                why = self.0.membership().cut_off() => return why,
+            }
+            let Some(cut_off) = as_leader() else { return std::future::pending().await };
+            cut_off.await
+        };
+        as_leader().or_else(|| Some(Box::pin(as_follower)))
+    }
+
+    fn outage(&self) -> Option<String> {
+        self.0.handlers.get().map_or_else(|| self.0.membership().outage(), |handlers| handlers.outage())
+    }
+
+    fn only_redirects(&self) -> bool {
+        self.0.is_cut_off()
+    }
+
+    fn closed(&self, peer: &Peer) {
+        self.0.idle.lock().remove(&peer.connection);
+    }
+
+    fn has_memory_waiters(&self) -> bool {
+        self.0.responses.has_waiters()
+            || self.0.reader.has_memory_waiters()
+            || self.0.handlers.get().is_some_and(|handlers| handlers.has_memory_waiters())
+    }
+
+    fn catalog_entries(&self) -> usize {
+        self.0.handlers.get().unwrap_or(&self.0.reader).catalog_entries()
+    }
+
+    fn abort_count(&self) -> u64 {
+        self.0.handlers.get().map_or(0, |handlers| handlers.abort_count())
+    }
+}
+
+impl Shared {
+    fn membership(&self) -> &Membership {
+        &self.dialer.membership
+    }
+
+    fn leading(&self) -> Option<&Arc<dyn Service>> {
+        self.handlers.get().filter(|handlers| handlers.outage().is_none())
+    }
+
+    /// Whether this broker has led, and has lost its database.
+    fn is_cut_off(&self) -> bool {
+        !self.membership().is_resigning() && self.handlers.get().is_some_and(|handlers| handlers.outage().is_some())
+    }
+
+    fn serves_records(&self, peer: &Arc<Peer>, request: &Incoming) -> bool {
+        let membership = self.membership();
+        request.api == Api::Fetch
+            && self.handlers.get().is_none()
+            && membership.has_lease()
+            && membership.fetches_as_leader()
+            && membership.is_login_valid_at(membership.lead(), peer.listener.as_str(), peer.credential())
+            && routing::is_for_follower(&Call::new(peer, request.clone()), &self.config)
+    }
+
+    fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
+        let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
+        let (rules, view) = (self.membership().rules()?, self.membership().view());
+        let leaders_version = view.leader().and_then(Description::settings).map(|it| it.transaction_version);
+        let handled = routing::answer(&Call::new(peer, request), &self.config, &rules, leaders_version)?;
+        self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
+        Some(handled)
+    }
+
+    async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
+        let served = match self.handlers.get().and_then(|handlers| handlers.outage()) {
+            _ if self.membership().is_resigning() => self.send_away(&peer, request.clone()).await,
+            Some(why) => self.redirect(&peer, request.clone()).ok_or(why),
+            None => self.try_serve(&peer, request.clone()).await,
+        };
+        served.unwrap_or_else(|why| {
+            self.metrics.follower_request(FollowerResult::Failed);
+            routing::answer_without_leader(&Call::new(&peer, request)).unwrap_or(Handled::Close(why.into()))
+        })
+    }
+
+    /// Answers for a leader that cannot serve. Clients look for another coordinator after an error code, but some only
+    /// try again when a connection closes.
+    fn redirect(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
+        match routing::route(request.api) {
+            Route::Empty => routing::refuse(&Call::new(peer, request), Refusal::NotCoordinator),
+            Route::Local | Route::NotLeader | Route::NotCoordinator | Route::Forward | Route::Lookup => {
+                self.answer(peer, request)
+            }
+        }
+    }
+
+    /// Serves for a leader that resigns. It follows its successor for a moment, because an error doubles a client's backoff,
+    /// and some clients give up if a connection closes.
+    async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        if let Some(handled) = self.redirect(peer, request.clone()) {
+            return Ok(handled);
+        }
+        let passed_on = async {
+            self.membership().view_when(|view| view.lead != Lead::Own).await;
+            self.pass_on(peer, request).await
+        };
+        tokio::select! {
+            biased;
+            () = self.membership().leaves() => Err(RESIGNING.to_owned()),
+            handled = passed_on => handled,
+        }
+    }
+
+    async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        let route = routing::route(request.api);
+        self.membership().outage().map_or(Ok(()), Err)?;
+        // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole,
+        // which its tunnel shows, if its release has one.
+        let lacks_tunnel = || self.membership().view().leader().is_some_and(|leader| leader.contact.is_none());
+        let is_answered = match self.membership().lead() {
+            Lead::Other(_) => route != Route::Empty || lacks_tunnel(),
+            Lead::Vacant => route != Route::Empty,
+            Lead::Recovering | Lead::Own => route == Route::Local,
+        };
+        if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
+            return Ok(handled);
+        }
+        self.pass_on(peer, request).await
+    }
+
+    /// Holds a request until a leader is reached, which may be this broker by then.
+    async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
+        let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        let first_lead = self.membership().lead();
+        loop {
+            let reached = peer.state.presence.look_after(self.tunnel_of(peer, deadline)).await?;
+            let tunnel = match (reached, self.handlers.get()) {
+                _ if peer.state.presence.is_gone() => return Ok(Handled::Nothing),
+                (Reached::Itself, Some(handlers)) => return Ok(handlers.call(peer, request).await),
+                (Reached::Itself, None) => return Err("the broker is starting".to_owned()),
+                (Reached::Leader(tunnel), _) => tunnel,
+            };
+            let lead = tunnel.lead;
+            let own_answer = match route {
+                Route::Forward | Route::Lookup => None,
+                // The client may have asked the new leader while that still followed.
+                Route::Empty if lead != first_lead => {
+                    routing::refuse(&Call::new(peer, request.clone()), Refusal::CoordinatorLoadInProgress)
+                }
+                Route::Local | Route::Empty | Route::NotLeader | Route::NotCoordinator => {
+                    self.answer(peer, request.clone())
+                }
+            };
+            if let Some(handled) = own_answer {
+                self.idle.lock().insert(peer.connection, (tunnel, Instant::now()));
+                return Ok(handled);
+            }
+            if !self.membership().is_login_valid_at(lead, peer.listener.as_str(), peer.credential()) {
+                return Err(format!("the leader's listeners would not admit this client ({})", peer.credential()));
+            }
+            let forwarded = self.forward(peer, tunnel, &request);
+            let forwarded = match route {
+                Route::Lookup => timeout_at(deadline, forwarded).await.unwrap_or_else(|late| Err(late.into())),
+                Route::Local | Route::Empty | Route::NotLeader | Route::NotCoordinator | Route::Forward => {
+                    forwarded.await
+                }
+            };
+            match forwarded {
+                Ok(handled) => return Ok(handled),
+                Err(_) if route == Route::Lookup && Instant::now() < deadline => self.dialer.pause(lead).await,
+                Err(error) => return Err(format!("the leader has not answered a forwarded {}: {error}", request.api)),
+            }
+        }
+    }
+
+    async fn tunnel_of(&self, peer: &Peer, deadline: Instant) -> Result<Reached, String> {
+        let idle = self.idle.lock().remove(&peer.connection);
+        if let Some((mut tunnel, _)) = idle.filter(|(tunnel, _)| tunnel.lead == self.membership().lead()) {
+            // The leader sends nothing unasked, so a tunnel that can be read is closed.
+            if timeout(Duration::ZERO, tunnel.stream.read_u8()).await.is_err() {
+                return Ok(Reached::Leader(tunnel));
+            }
+        }
+        let (listener, principal, software) =
+            (peer.listener.clone(), peer.principal.clone(), peer.state.software.get());
+        let hello = Hello::Kafka { address: peer.address, listener, principal, software: software.cloned() };
+        self.dialer.reach(&hello, deadline).await
+    }
+
+    async fn forward(&self, peer: &Peer, mut tunnel: Box<Tunnel>, request: &Incoming) -> io::Result<Handled> {
+        let lead = tunnel.lead;
+        let handled = tokio::select! {
+            biased;
+            handled = self.exchange(&mut tunnel, request) => handled?,
+            () = self.dialer.lead_ends(lead) => return Err(io::Error::other("it no longer leads")),
+        };
+        self.metrics.follower_request(FollowerResult::Forwarded);
+        self.idle.lock().insert(peer.connection, (tunnel, Instant::now()));
+        Ok(handled)
+    }
+
+    async fn exchange(&self, Tunnel { stream, .. }: &mut Tunnel, request: &Incoming) -> io::Result<Handled> {
+        let Incoming { api, version, correlation_id, ref client_id, ref body } = *request;
+        let head = RequestHeader { correlation_id, client_id: client_id.clone() };
+        stream
+            .write_all(&header::request_head(api, version, &head, body.len()).ok_or(io::ErrorKind::InvalidInput)?)
+            .await?;
+        stream.write_all(body).await?;
+        stream.flush().await?;
+        let length = usize::try_from(stream.read_u32().await?).unwrap_or(usize::MAX);
+        let has_tags = api.has_response_tags(version);
+        let is_expected = stream.read_i32().await? == correlation_id && !(has_tags && stream.read_u8().await? != 0);
+        let length =
+            length.checked_sub(4 + usize::from(has_tags)).filter(|_| is_expected).ok_or(io::ErrorKind::InvalidData)?;
+        let lane = if routing::route(api) == Route::Lookup { Lane::Lookups } else { Lane::Reports };
+        let reserved = match length {
+            ..=SHORT_RESPONSE_BYTES => None,
+            _ => Some(self.responses.reserve(lane, length).await),
+        };
+        let mut body = vec![0; length];
+        stream.read_exact(&mut body).await?;
+        Ok(match reserved {
+            Some(mut reserved) => Handled::Response(vec![reserved.bind(Bytes::from(body))]),
+            None => Handled::Short(body),
+        })
+    }
+}

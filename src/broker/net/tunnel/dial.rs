@@ -1,0 +1,123 @@
+//! The follower's end of a tunnel.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use oncelog_auth::tls::{ClientStream, MemberKey};
+use oncelog_runtime::cluster::{Contact, HOLD_MS, Lead, Membership, View};
+
+use super::{ACCEPTED, Hello};
+
+/// A new leader ends this pause at once.
+const RETRY: Duration = Duration::from_millis(200);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+const PROBE_PAUSE: Duration = Duration::from_secs(2);
+
+pub struct Dialer {
+    pub key: MemberKey,
+    pub membership: Arc<Membership>,
+}
+
+pub struct Tunnel {
+    pub stream: ClientStream<TcpStream>,
+    /// The leader at its other end.
+    pub lead: Lead,
+}
+
+pub enum Reached {
+    Leader(Box<Tunnel>),
+    /// This broker serves as the leader by now.
+    Itself,
+}
+
+impl Dialer {
+    /// The time until which a request that arrives now is held.
+    pub fn deadline() -> Instant {
+        Instant::now() + Duration::from_millis(HOLD_MS.unsigned_abs())
+    }
+
+    /// Resolves when this is no longer the lead.
+    pub async fn lead_ends(&self, lead: Lead) {
+        self.membership.view_when(|view| view.lead != lead).await;
+    }
+
+    /// Waits before the same leader is tried again.
+    pub async fn pause(&self, lead: Lead) {
+        drop(timeout(RETRY, self.lead_ends(lead)).await);
+    }
+
+    /// Opens a tunnel to whichever broker leads, or comes to lead before `deadline`.
+    pub async fn reach(&self, hello: &Hello, deadline: Instant) -> Result<Reached, String> {
+        let mut why = "no broker leads".to_owned();
+        let reaching = async {
+            loop {
+                let view = self.membership.view_when(|view| view.lead == Lead::Own || view.leader().is_some()).await;
+                if view.lead == Lead::Own {
+                    return Ok(Reached::Itself);
+                }
+                // The client does better to try its next address at once.
+                contact_of(&view)?;
+                why = "the leader does not answer".to_owned();
+                tokio::select! {
+                    dialed = self.dial(&view, hello) => match dialed {
+                        Ok(stream) => return Ok(Reached::Leader(Box::new(Tunnel { stream, lead: view.lead }))),
+                        Err(failure) => why = failure,
+                    },
+                    () = self.lead_ends(view.lead) => {}
+                }
+                self.pause(view.lead).await;
+            }
+        };
+        let reached = timeout_at(deadline, reaching).await;
+        reached.unwrap_or_else(|_| Err(self.membership.unreached().unwrap_or(why)))
+    }
+
+    async fn dial(&self, view: &View, hello: &Hello) -> Result<ClientStream<TcpStream>, String> {
+        let contact = contact_of(view)?;
+        self.greet(contact, hello).await.map_err(|error| unreachable(contact, &error))
+    }
+
+    async fn greet(
+        &self,
+        Contact { tunnel, certificate, .. }: &Contact,
+        hello: &Hello,
+    ) -> io::Result<ClientStream<TcpStream>> {
+        let socket = TcpStream::connect((tunnel.host.as_str(), tunnel.port)).await?;
+        socket.set_nodelay(true)?;
+        let mut stream = self.key.connect(socket, certificate).await?;
+        stream.write_all(&hello.encode()).await?;
+        stream.flush().await?;
+        match stream.read_u8().await {
+            Ok(ACCEPTED) => Ok(stream),
+            Ok(_) | Err(_) => Err(io::Error::other("it has refused the tunnel")),
+        }
+    }
+
+    /// Checks the way to the leader until this broker leads, so that a fault shows before a client meets it.
+    pub async fn probe(&self) {
+        loop {
+            let is_due = |view: &View| view.lead == Lead::Own || view.is_open && view.leader().is_some();
+            let view = self.membership.view_when(is_due).await;
+            let Some(leader) = view.leader() else { return };
+            let silent = leader.contact.as_ref().map(|contact| unreachable(contact, &io::ErrorKind::TimedOut.into()));
+            let failure = timeout(PROBE_TIMEOUT, self.dial(&view, &Hello::Probe)).await.map_or(silent, Result::err);
+            let pause = if failure.is_some() { RETRY } else { PROBE_PAUSE };
+            self.membership.set_reached(view.lead, failure);
+            drop(timeout(pause, self.lead_ends(view.lead)).await);
+        }
+    }
+}
+
+fn contact_of(view: &View) -> Result<&Contact, &'static str> {
+    let contact = view.leader().and_then(|leader| leader.contact.as_ref());
+    contact.ok_or("the leader runs an older release, which takes no forwarded requests")
+}
+
+fn unreachable(leader: &Contact, error: &io::Error) -> String {
+    format!("the leader cannot be reached at {} (its cluster.advertised): {error}", leader.tunnel)
+}

@@ -1,0 +1,104 @@
+//! A *tunnel* is a TLS connection from a follower to the leader's `cluster.bind`, on behalf of one client.
+//!
+//! The follower sends a [`Hello`], and the leader one byte. What follows is what the client would send the leader itself:
+//! Kafka's frames, or HTTP. The leader believes the hello because the certificate is a member's.
+
+mod accept;
+mod dial;
+
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+
+pub use accept::{HttpTunnel, TunnelPort};
+pub use dial::{Dialer, Reached, Tunnel};
+use oncelog_config::ListenerName;
+use oncelog_engine::access::Principal;
+use oncelog_engine::fields::{Reader, Writer};
+
+/// Members of two releases talk to each other during an upgrade, so later ones may only add fields at the end.
+const VERSION: u8 = 1;
+const ACCEPTED: u8 = 1;
+/// A principal comes from a certificate or a token, which are shorter.
+const MAX_HELLO_BYTES: usize = 1 << 20;
+
+pub trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Hello {
+    /// The follower only checks that it reaches the leader.
+    Probe,
+    Kafka {
+        address: SocketAddr,
+        listener: ListenerName,
+        principal: Principal,
+        /// The name and version from its ApiVersions request.
+        software: Option<(String, String)>,
+    },
+    /// The leader checks the request's own credentials.
+    Http(HttpClient),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HttpClient {
+    pub port: HttpPort,
+    pub address: SocketAddr,
+    /// The principal of its client certificate.
+    pub certificate: Option<Principal>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HttpPort {
+    Admin,
+    Console,
+}
+
+impl Hello {
+    /// The bytes begin with their length.
+    fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::versioned(VERSION);
+        match self {
+            Self::Probe => out.u8(0),
+            Self::Kafka { address, listener, principal, software } => {
+                let (name, version) = software.as_ref().map(|(name, version)| (&**name, &**version)).unzip();
+                out.u8(1).text(&address.to_string()).text(listener.as_str()).text(principal.as_str());
+                out.optional_text(name).optional_text(version)
+            }
+            Self::Http(HttpClient { port, address, certificate }) => {
+                out.u8(if *port == HttpPort::Admin { 2 } else { 3 }).text(&address.to_string());
+                out.optional_text(certificate.as_ref().map(Principal::as_str))
+            }
+        };
+        let body = out.finish();
+        [&(body.len() as u64).to_be_bytes(), body.as_slice()].concat()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut from = Reader::versioned(bytes, VERSION)?;
+        let port = match from.u8()? {
+            0 => return Some(Self::Probe),
+            1 => {
+                let (address, listener) = (from.text()?.parse().ok()?, ListenerName::read(from.text()?)?);
+                let principal = Principal::parse(from.text()?)?;
+                let software = from.optional_text()?.map(str::to_owned).zip(from.optional_text()?.map(str::to_owned));
+                return Some(Self::Kafka { address, listener, principal, software });
+            }
+            2 => HttpPort::Admin,
+            3 => HttpPort::Console,
+            _ => return None,
+        };
+        let address = from.text()?.parse().ok()?;
+        Some(Self::Http(HttpClient { port, address, certificate: from.optional_text()?.and_then(Principal::parse) }))
+    }
+
+    async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+        let unknown = || io::Error::new(io::ErrorKind::InvalidData, "its greeting is not understood");
+        let length = usize::try_from(stream.read_u64().await?).ok().filter(|length| *length <= MAX_HELLO_BYTES);
+        let mut bytes = vec![0; length.ok_or_else(unknown)?];
+        stream.read_exact(&mut bytes).await?;
+        Self::decode(&bytes).ok_or_else(unknown)
+    }
+}

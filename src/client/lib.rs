@@ -1,0 +1,45 @@
+//! A small Kafka client for the `oncelog` commands. It sends one request at a time, with a timeout and a limit on the
+//! response size. It relies only on the protocol, so it works with any broker.
+//!
+//! This crate must not know the broker's state, nor how it is stored.
+//!
+//! [`connection`] handles one socket, [`cluster`] routes requests, and the other modules build them.
+
+mod access;
+mod admin;
+pub mod cluster;
+pub mod connection;
+mod copying;
+pub mod dial;
+mod error;
+mod groups;
+mod membership;
+mod partitioner;
+mod producer;
+mod reader;
+mod records;
+pub mod redrive;
+mod security;
+mod share_groups;
+mod topics;
+
+pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
+pub use copying::{ListedTopic, Listing, TransactionDetails};
+pub use error::ClientError;
+pub use groups::{GroupDetails, GroupOverview, MemberDetails};
+pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};
+pub use partitioner::partition_for;
+pub use producer::Producer;
+pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions, decompress};
+pub use security::{Login, Security};
+pub use share_groups::ShareStart;
+pub use topics::{Partition, Setting, SettingOrigin, Topic};
+
+pub use oncelog_engine::batch::build::Record;
+
+/// What has settings. The number is its resource type in DescribeConfigs and IncrementalAlterConfigs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Configured {
+    Topic = 2,
+    Group = 32,
+}

@@ -1,0 +1,196 @@
+//! Takes bytes to the bucket that are not in the journal, so that only their locations enter it.
+//!
+//! An upload holds no lock, so its files may be appended to, sent, truncated or removed meanwhile. `Stored` is right for
+//! bytes that were sent meanwhile too. So an upload that fails or is late costs nothing: a flush sends the same bytes.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+
+use super::format::{Entry, FileNumber, Piece};
+use super::node::{Node, read_held};
+use super::packing::pack;
+use super::spans::length;
+use super::writer::{OpenName, Writer};
+
+/// Appends go to the bucket once they are this far ahead of the rate, and count until they are that far.
+const BURST_MS: u64 = 250;
+const MEMORY_MS: u64 = 2_000;
+/// How long the measured rate of the database counts. Bulk appends then try it again.
+const MEASURED_MS: i64 = 60_000;
+
+/// Measures how far large appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
+/// Otherwise the database would always get that rate, and small commits would wait behind its large groups.
+#[derive(Default)]
+pub(super) struct Meter {
+    ahead_bytes: u64,
+    mono_ms: i64,
+    is_beyond: bool,
+    /// The bytes per second of the last large group, and when it was confirmed.
+    measured: Option<(u64, i64)>,
+}
+
+impl Meter {
+    /// A database that is slower than the setting would hold producers below it for ever. It gets half of its rate at most.
+    pub(super) fn measure(&mut self, bytes: u64, began_mono_ms: i64, mono_ms: i64) {
+        let rate = bytes.saturating_mul(1_000).checked_div(mono_ms.abs_diff(began_mono_ms));
+        self.measured = rate.map(|rate| (rate, mono_ms));
+    }
+
+    /// Returns whether the rate is exceeded.
+    fn add(&mut self, bytes: u64, bytes_per_second: u64, mono_ms: i64) -> bool {
+        self.measured.take_if(|(_, at)| mono_ms - *at > MEASURED_MS);
+        let bytes_per_second = self.measured.map_or(bytes_per_second, |(rate, _)| bytes_per_second.min(rate / 2));
+        let within = |ms: u64| bytes_per_second.saturating_mul(ms) / 1_000;
+        let passed_ms = u64::try_from(mono_ms.saturating_sub(self.mono_ms)).unwrap_or(0);
+        // The bucket's latency slows producers, and that must not send them back at once.
+        let passed_ms = if self.is_beyond { passed_ms.div_ceil(2) } else { passed_ms };
+        let ahead_bytes = self.ahead_bytes.saturating_sub(within(passed_ms)).saturating_add(bytes);
+        (self.ahead_bytes, self.mono_ms) = (ahead_bytes.min(within(MEMORY_MS)), mono_ms.max(self.mono_ms));
+        self.is_beyond = ahead_bytes >= within(BURST_MS);
+        self.is_beyond
+    }
+}
+
+impl Writer {
+    /// A file that was removed has none.
+    pub fn unsent_bytes(&self, file: FileNumber) -> u64 {
+        let Some(node) = self.node(file) else { return 0 };
+        let content = node.content.lock();
+        content.size - content.sent
+    }
+
+    fn node(&self, file: FileNumber) -> Option<Arc<Node>> {
+        self.mirror.state.lock().directory.node(file).cloned()
+    }
+
+    /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
+    pub(super) fn prefers_upload(&self, node: &Node) -> bool {
+        let mut content = node.content.lock();
+        let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
+        content.metered = content.size;
+        drop(content);
+        let rate = self.mirror.limits().database_bytes_per_second;
+        let is_beyond = self.meter.lock().add(new_bytes, rate, self.mirror.now().mono_ms);
+        is_beyond && self.unsent_bytes(node.number) >= self.mirror.sizes().least_piece_bytes
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Appends,
+    /// A file that compaction writes.
+    Rewritten,
+}
+
+/// One object before its upload.
+pub struct Pack {
+    writer: Arc<Writer>,
+    kind: Kind,
+    name: OpenName,
+    bytes: Bytes,
+    /// The file of each piece, and how often it had been truncated.
+    files: Vec<(Arc<Node>, u64)>,
+    pieces: Vec<Piece>,
+}
+
+impl Pack {
+    /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
+    pub fn of(writer: &Arc<Writer>, files: &[FileNumber]) -> io::Result<Option<Self>> {
+        Self::read(writer, files, Kind::Appends, writer.mirror.sizes().pack_bytes())
+    }
+
+    pub(super) fn of_rewritten(writer: &Arc<Writer>, file: FileNumber) -> io::Result<Option<Self>> {
+        Self::read(writer, &[file], Kind::Rewritten, writer.mirror.sizes().object_bytes)
+    }
+
+    fn read(writer: &Arc<Writer>, offered: &[FileNumber], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
+        let mut bytes = Vec::new();
+        let mut files = Vec::new();
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for node in offered.iter().filter_map(|file| writer.node(*file)) {
+            let content = node.content.lock();
+            let range = content.sent..content.size.min(content.sent + max_bytes - bytes.len() as u64);
+            let local = content.local.part(&range);
+            let truncations = content.truncations;
+            drop(content);
+            if !range.is_empty() {
+                bytes.reserve_exact(super::cache::as_usize(length(&range)));
+                read_held(&local, &range, &mut bytes)?;
+                files.push((node, truncations));
+                ranges.push(range);
+            }
+        }
+        if files.is_empty() {
+            return Ok(None);
+        }
+        let name = writer.open_name();
+        let pieces = pack(name.1, &bytes, ranges)?;
+        Ok(Some(Self { writer: Arc::clone(writer), kind, name, bytes: bytes.into(), files, pieces }))
+    }
+
+    /// Uploads the object, and only then sends its pieces. Returns its size.
+    pub fn upload(self) -> io::Result<usize> {
+        let (mirror, size) = (&self.writer.mirror, self.bytes.len());
+        let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
+        match mirror.upload(&self.name.1, &self.bytes) {
+            Ok(()) => {}
+            Err(_) if is_in(bug) => {}
+            Err(error) => return Err(io::Error::other(error)),
+        }
+        for ((node, truncations), piece) in self.files.iter().zip(self.pieces) {
+            let (_changing, file, wall_ms) = (node.changing.lock(), node.number, mirror.now().wall_ms);
+            let mut state = mirror.state.lock();
+            if node.content.lock().truncations != *truncations || state.directory.node(file).is_none() {
+                continue;
+            }
+            state.send(Entry::Stored { file, used: piece.range(), piece })?;
+            if self.kind == Kind::Appends {
+                // An empty write dates the file, makes a checkpoint due, and has followers download the piece.
+                let at = node.content.lock().sent;
+                state.send(Entry::Write { file, at, bytes: Bytes::new(), wall_ms })?;
+            }
+        }
+        Ok(size)
+    }
+}
+
+#[cfg(feature = "testing")]
+impl Writer {
+    /// Returns the segments that have unsent bytes.
+    pub fn bulk_files(&self) -> Vec<FileNumber> {
+        let state = self.mirror.state.lock();
+        let segments = state.directory.dirs().values().flat_map(super::view::segments);
+        let mut files: Vec<FileNumber> = segments.map(|(_, node)| node.number).collect();
+        drop(state);
+        files.retain(|file| self.unsent_bytes(*file) > 0);
+        files
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Meter;
+
+    #[test]
+    fn the_bucket_is_used_from_a_burst_until_the_appends_have_slowed() {
+        let mut meter = Meter::default();
+        for (mono_ms, bytes, is_beyond) in [
+            (0, 200, false),
+            (200, 200, false),
+            (200, 100, true),
+            (300, 1_000_000, true),
+            (2_000, 0, true),
+            (4_000, 0, false),
+        ] {
+            assert_eq!(meter.add(bytes, 1_000, mono_ms), is_beyond, "at {mono_ms} ms");
+        }
+        assert!(meter.add(0, 0, 9_000), "a rate of 0 leaves nothing to the database");
+        meter.measure(400, 9_000, 10_000);
+        assert_eq!([10_000, 80_000].map(|mono_ms| meter.add(100, 1_000, mono_ms)), [true, false], "a slow database");
+    }
+}

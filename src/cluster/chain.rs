@@ -1,0 +1,158 @@
+//! One process's view of the journal's chain, and its repair after an error.
+//!
+//! A group is appended only directly after the group that its writer names. That alone fences a deposed leader, so safety
+//! needs no clock.
+
+use std::collections::VecDeque;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+
+use super::backend::{Position, Row, SharedJournal, Unavailable};
+use super::members::halted_advice;
+use super::mirror::Mirror;
+
+/// What a copy takes in memory besides its body.
+const COPY_BYTES: usize = 160;
+/// A broker whose copies do not reach back to the journal's end gives the others this long to append theirs. With the
+/// default lease, no follower claims so soon after an outage.
+pub const REPAIR_MS: i64 = 5_000;
+const REPLACED: &str = "the database now holds another cluster: check cluster.database";
+
+pub(super) struct Chain {
+    pub(super) journal: Box<dyn SharedJournal>,
+    cluster_id: String,
+    /// The newest group that is known to be confirmed.
+    pub(super) confirmed: Position,
+    /// The newest groups that were formed or read, each with its predecessor. All unconfirmed ones are among them.
+    copies: VecDeque<(Position, Row)>,
+    copies_bytes: usize,
+    limit_bytes: usize,
+    loss: Loss,
+}
+
+/// What the last resync has seen of a loss of confirmed groups that this chain cannot repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    None,
+    /// The journal ends before the oldest copy, and has ended with this group since then.
+    Short {
+        last: Position,
+        since_mono_ms: i64,
+    },
+    /// The journal has other groups in their place.
+    Forked,
+}
+
+/// What [`Chain::resync`] has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Resync {
+    /// The journal now ends with the chain's last group. `resent` confirmed groups had to be appended again.
+    Continues { resent: u64 },
+    /// Another writer has appended after the confirmed groups.
+    Overtaken,
+    /// The confirmed position has been trimmed.
+    Trimmed,
+    /// The cluster is now halted or is gone, as this sentence tells the operator.
+    Ended(String),
+}
+
+impl Chain {
+    pub(super) fn new(journal: Box<dyn SharedJournal>, mirror: &Mirror, confirmed: Position) -> Self {
+        let (cluster_id, limit_bytes) = (mirror.cluster_id().to_owned(), mirror.limits().copies_bytes);
+        Self { journal, cluster_id, confirmed, copies: VecDeque::new(), copies_bytes: 0, limit_bytes, loss: Loss::None }
+    }
+
+    /// The newest group that was formed or read.
+    pub(super) fn end(&self) -> Position {
+        self.copies.back().map_or(self.confirmed, |(_, row)| row.at)
+    }
+
+    /// Remembers the group that follows [`end`](Self::end).
+    pub(super) fn push(&mut self, row: Row) {
+        self.copies_bytes += row.body.len() + COPY_BYTES;
+        self.copies.push_back((self.end(), row));
+        while self.copies_bytes > self.limit_bytes
+            && let Some((_, old)) = self.copies.pop_front_if(|(_, old)| old.at.number <= self.confirmed.number)
+        {
+            self.copies_bytes -= old.body.len() + COPY_BYTES;
+        }
+    }
+
+    pub(super) fn forget_unconfirmed(&mut self) {
+        while let Some((_, row)) = self.copies.pop_back_if(|(_, row)| row.at.number > self.confirmed.number) {
+            self.copies_bytes -= row.body.len() + COPY_BYTES;
+        }
+    }
+
+    /// Appends the group that follows [`end`](Self::end). Unless that confirms it, [`resync`](Self::resync) must follow.
+    pub(super) fn append(&mut self, row: Row) -> Result<bool, Unavailable> {
+        let after = self.end();
+        self.push(row.clone());
+        let is_confirmed = self.journal.append(after, &row)?;
+        if is_confirmed {
+            self.confirmed = row.at;
+        }
+        Ok(is_confirmed)
+    }
+
+    /// Finds out how the journal relates to this chain, and appends what it lacks. That confirms nothing, because a group
+    /// that is found may be on the primary alone.
+    pub(super) fn resync(&mut self, mono_ms: i64) -> Result<Resync, Unavailable> {
+        let seen = std::mem::replace(&mut self.loss, Loss::None);
+        if self.journal.identity()?.is_some_and(|it| it.id != self.cluster_id) && !is_in(Bug::ResyncWithAnotherCluster)
+        {
+            return Ok(Resync::Ended(REPLACED.to_owned()));
+        }
+        let known = if is_in(Bug::ResyncFromLastSent) { self.end() } else { self.confirmed };
+        // In the other order, a trim between the two calls would look like a loss.
+        let (is_contained, bounds) = (self.journal.contains(known)?, self.journal.bounds()?);
+        if let Some(next) = self.copies.iter().position(|(after, _)| *after == bounds.last) {
+            return self.append_again(next);
+        }
+        if bounds.last == self.end() {
+            return Ok(Resync::Continues { resent: 0 });
+        }
+        if is_contained || known.number < bounds.first.number {
+            return Ok(if is_contained { Resync::Overtaken } else { Resync::Trimmed });
+        }
+        let (confirmed, last) = (known.number, bounds.last.number);
+        let reason =
+            format!("the database has lost confirmed data: it lacks group {confirmed}, and ends with group {last}");
+        match self.repairable_loss(seen, bounds.last, mono_ms).filter(|_| !is_in(Bug::HaltedDuringRepair)) {
+            Some(loss) => {
+                self.loss = loss;
+                Err(Unavailable::new(format!("{reason}, but another broker may still have it")))
+            }
+            None => self.journal.halt(&reason).map(|()| Resync::Ended(halted_advice(&reason))),
+        }
+    }
+
+    /// Returns what to remember of a loss that another broker may still repair, or `None` if the cluster must halt.
+    fn repairable_loss(&self, seen: Loss, last: Position, mono_ms: i64) -> Option<Loss> {
+        let oldest = self.copies.front().map_or(self.confirmed, |(after, _)| *after);
+        match seen {
+            // A repair that ends between the two calls of a resync looks like a fork, but only once.
+            _ if last.number >= oldest.number => (seen != Loss::Forked).then_some(Loss::Forked),
+            Loss::Short { last: before, since_mono_ms } if before == last => {
+                (mono_ms - since_mono_ms < REPAIR_MS).then_some(seen)
+            }
+            // The new groups are not those that lead to this chain, so a broker that has missed the loss has taken over.
+            Loss::Short { .. } if last.writer != oldest.writer => None,
+            Loss::None | Loss::Short { .. } | Loss::Forked => Some(Loss::Short { last, since_mono_ms: mono_ms }),
+        }
+    }
+
+    fn append_again(&mut self, next: usize) -> Result<Resync, Unavailable> {
+        let mut resent = 0;
+        for (after, row) in self.copies.range(next..) {
+            // The trim that allowed the group to raise the lap may be lost too.
+            let may_append =
+                row.at.lap == after.lap || is_in(Bug::LapRaisedWithoutTrim) || self.journal.trim(*after)?;
+            if !(may_append && self.journal.append(*after, row)?) {
+                return Err(Unavailable::new("the journal has changed while a group was appended again".to_owned()));
+            }
+            resent += u64::from(row.at.number <= self.confirmed.number);
+        }
+        Ok(Resync::Continues { resent })
+    }
+}

@@ -1,0 +1,133 @@
+//! All replicated directories and files. Only an entry changes them, on the leader and on followers alike.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+
+use oncelog_engine::SortedMap;
+
+use super::cache::Local;
+use super::format::{Entry, FileNumber};
+use super::manifest::{ListedFile, Manifest};
+use super::node::{Content, Node};
+
+pub(super) type Dir = SortedMap<String, Arc<Node>>;
+
+#[derive(Default)]
+pub(super) struct Directory {
+    dirs: SortedMap<String, Dir>,
+    files: SortedMap<FileNumber, Arc<Node>>,
+    pub(super) next_file: FileNumber,
+}
+
+impl Directory {
+    pub(super) fn of(manifest: Manifest) -> io::Result<Self> {
+        let dirs = manifest.dirs.into_iter().map(|dir| (dir, Dir::new())).collect();
+        let mut directory = Self { dirs, files: SortedMap::new(), next_file: manifest.next_file };
+        for file in manifest.files {
+            let (size, ListedFile { path, number, modified_ms, inline, pieces }) = (file.length(), file);
+            let mut content = Content { size, sent: size, modified_ms, pieces, ..Content::default() };
+            content.local.put(0..inline.len() as u64, Local::Memory(inline));
+            directory.place(&path, Node::new(number, content))?;
+        }
+        Ok(directory)
+    }
+
+    pub(super) fn dirs(&self) -> &SortedMap<String, Dir> {
+        &self.dirs
+    }
+
+    pub(super) fn node(&self, file: FileNumber) -> Option<&Arc<Node>> {
+        self.files.get(&file)
+    }
+
+    pub(super) fn find(&self, path: &str) -> io::Result<&Arc<Node>> {
+        let (dir, name) = path.split_once('/').ok_or(ErrorKind::IsADirectory)?;
+        Ok(self.dirs.get(dir).and_then(|dir| dir.get(name)).ok_or(ErrorKind::NotFound)?)
+    }
+
+    /// Applies an entry, or fails as a file system would and changes nothing. The bytes of a `Write` must be in the cache
+    /// already. An entry for an unknown file is ignored, because a flush or an upload can overlap a removal.
+    pub(super) fn apply(&mut self, entry: &Entry) -> io::Result<()> {
+        match entry {
+            Entry::CreateDir(dir) if self.dirs.contains_key(dir) => Err(ErrorKind::AlreadyExists.into()),
+            Entry::CreateDir(dir) => {
+                self.dirs.insert(dir.clone(), Dir::new());
+                Ok(())
+            }
+            Entry::RemoveDir(dir) => {
+                self.check_empty(dir)?;
+                self.dirs.remove(dir).map(drop).ok_or_else(|| ErrorKind::NotFound.into())
+            }
+            Entry::Create { file, path, wall_ms } => {
+                self.place(path, Node::new(*file, Content { modified_ms: *wall_ms, ..Content::default() }))?;
+                self.next_file = self.next_file.max(file + 1);
+                Ok(())
+            }
+            Entry::Rename { from, to } => self.rename(from, to),
+            Entry::Remove(path) => self.take(path).map(drop),
+            Entry::Write { file, .. } | Entry::Truncate { file, .. } | Entry::Stored { file, .. } => {
+                self.files.get(file).map_or(Ok(()), |node| change(&mut node.content.lock(), entry))
+            }
+            Entry::Rows(_) | Entry::Claim { .. } | Entry::Resign | Entry::Checkpoints(_) => Ok(()),
+        }
+    }
+
+    fn check_empty(&self, dir: &str) -> io::Result<()> {
+        if self.dirs.get(dir).is_none_or(Dir::is_empty) { Ok(()) } else { Err(ErrorKind::DirectoryNotEmpty.into()) }
+    }
+
+    fn dir_of<'a>(&mut self, path: &'a str) -> io::Result<(&mut Dir, &'a str)> {
+        let (dir, name) = path.split_once('/').filter(|(_, name)| !name.contains('/')).ok_or(ErrorKind::Unsupported)?;
+        Ok((self.dirs.get_mut(dir).ok_or(ErrorKind::NotFound)?, name))
+    }
+
+    fn place(&mut self, path: &str, node: Arc<Node>) -> io::Result<()> {
+        let (dir, name) = self.dir_of(path)?;
+        if let Some(replaced) = dir.insert(name.to_owned(), Arc::clone(&node)) {
+            self.files.remove(&replaced.number);
+        }
+        self.files.insert(node.number, node);
+        Ok(())
+    }
+
+    fn take(&mut self, path: &str) -> io::Result<Arc<Node>> {
+        let (dir, name) = self.dir_of(path)?;
+        let node = dir.remove(name).ok_or(ErrorKind::NotFound)?;
+        self.files.remove(&node.number);
+        Ok(node)
+    }
+
+    fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
+        if from.contains('/') || to.contains('/') {
+            self.dir_of(to)?;
+            let node = self.take(from)?;
+            return self.place(to, node);
+        }
+        if self.dirs.contains_key(from) && from != to {
+            self.check_empty(to)?;
+        }
+        let moved = self.dirs.remove(from).ok_or(ErrorKind::NotFound)?;
+        self.dirs.insert(to.to_owned(), moved);
+        Ok(())
+    }
+}
+
+fn change(content: &mut Content, entry: &Entry) -> io::Result<()> {
+    let (sent, gap) =
+        (content.sent, |at, sent| Err(io::Error::other(format!("byte {at} of a file with {sent} bytes"))));
+    if let Entry::Write { at, bytes, wall_ms, .. } = entry {
+        if *at != sent {
+            return gap(*at, sent);
+        }
+        (content.sent, content.modified_ms) = (at + bytes.len() as u64, *wall_ms);
+    } else if let Entry::Stored { used, piece, .. } = entry {
+        if used.start > sent {
+            return gap(used.start, sent);
+        }
+        Arc::make_mut(&mut content.pieces).put(used.clone(), *piece);
+        (content.sent, content.size) = (sent.max(used.end), content.size.max(used.end));
+    } else if let Entry::Truncate { length, .. } = entry {
+        content.truncate(*length);
+    }
+    Ok(())
+}

@@ -1,0 +1,339 @@
+//! The leader's [`Disk`]. Directories and the files in them are replicated, and top-level files stay in the cache.
+//!
+//! A change of a name is sent at once. A flush sends a file's bytes, and does not wait until they are confirmed: the
+//! journal keeps the order, and group commit confirms before anything is answered or read.
+
+use std::io::{self, ErrorKind, IoSlice};
+use std::os::fd::BorrowedFd;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use oncelog_engine::sort_by;
+use oncelog_store::Sizes;
+use oncelog_store::disk::{Disk, File, FlushRoute, TEMPORARY_SUFFIX};
+use oncelog_store::names::CHUNKS;
+
+use super::bulk::Pack;
+use super::cache::as_usize;
+use super::downloads::as_io;
+use super::format::Entry;
+use super::mirror::Mirror;
+use super::node::Node;
+use super::writer::Writer;
+
+pub struct ClusterDisk(Arc<Writer>);
+
+struct Handle {
+    writer: Arc<Writer>,
+    node: Arc<Node>,
+    sending: Sending,
+}
+
+/// How a flush sends a file's bytes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sending {
+    /// In one entry, so that no index is torn.
+    Whole,
+    /// In parts. Recovery truncates a segment's torn end, and removes an unfinished file.
+    InParts,
+    /// Through the bucket, unless they are few.
+    Bulk,
+}
+
+/// Where a path leads.
+enum Place<'a> {
+    Cache,
+    Dir(&'a str),
+    File(&'a str),
+}
+
+fn text(path: &Path) -> io::Result<&str> {
+    Ok(path.to_str().ok_or(ErrorKind::InvalidFilename)?)
+}
+
+impl ClusterDisk {
+    pub fn new(writer: Arc<Writer>) -> Self {
+        Self(writer)
+    }
+
+    #[cfg(feature = "testing")]
+    pub fn sent_bytes(&self, path: &str) -> io::Result<u64> {
+        Ok(self.node(path)?.content.lock().sent)
+    }
+
+    fn mirror(&self) -> &Mirror {
+        &self.0.mirror
+    }
+
+    fn cache(&self) -> &dyn Disk {
+        &*self.mirror().cache.disk
+    }
+
+    fn place<'a>(&self, path: &'a Path) -> io::Result<Place<'a>> {
+        Ok(match text(path)? {
+            path if path.contains('/') => Place::File(path),
+            path if self.mirror().state.lock().directory.dirs().contains_key(path) => Place::Dir(path),
+            _ => Place::Cache,
+        })
+    }
+
+    fn node(&self, path: &str) -> io::Result<Arc<Node>> {
+        self.mirror().state.lock().directory.find(path).cloned()
+    }
+
+    fn send(&self, entry: Entry) -> io::Result<()> {
+        self.mirror().state.lock().send(entry)
+    }
+
+    fn handle(&self, node: Arc<Node>, path: &str, is_bulk: bool) -> Arc<dyn File> {
+        let may_be_torn = path.ends_with(".log") || path.ends_with(TEMPORARY_SUFFIX);
+        let sending = match (is_bulk, may_be_torn) {
+            (true, _) => Sending::Bulk,
+            (false, true) => Sending::InParts,
+            (false, false) => Sending::Whole,
+        };
+        Arc::new(Handle { writer: Arc::clone(&self.0), node, sending })
+    }
+
+    fn create_as(&self, path: &Path, is_bulk: bool) -> io::Result<Arc<dyn File>> {
+        let path = match self.place(path)? {
+            Place::Cache => return self.cache().create(path),
+            Place::Dir(path) | Place::File(path) => path,
+        };
+        let wall_ms = self.mirror().setup.timing.now().wall_ms;
+        let mut state = self.mirror().state.lock();
+        let file = state.directory.next_file;
+        state.send(Entry::Create { file, path: path.to_owned(), wall_ms })?;
+        Ok(self.handle(Arc::clone(state.directory.find(path)?), path, is_bulk))
+    }
+}
+
+impl Disk for ClusterDisk {
+    fn sizes(&self) -> Sizes {
+        self.cache().sizes()
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        match self.place(path)? {
+            Place::Cache => self.cache().open(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.handle(self.node(path)?, path, false)),
+        }
+    }
+
+    fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.create_as(path, false)
+    }
+
+    fn create_bulk(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.create_as(path, true)
+    }
+
+    fn is_replicated(&self) -> bool {
+        true
+    }
+
+    fn size(&self, path: &Path) -> io::Result<u64> {
+        match self.place(path)? {
+            Place::Cache => self.cache().size(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.size()),
+        }
+    }
+
+    fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        match self.place(path)? {
+            Place::Cache => self.cache().modified_ms(path),
+            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.content.lock().modified_ms),
+        }
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        match self.place(path)? {
+            Place::Cache => self.cache().exists(path),
+            Place::Dir(_) => Ok(true),
+            Place::File(path) => Ok(self.node(path).is_ok()),
+        }
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        match self.place(from)? {
+            Place::Cache => self.cache().rename(from, to),
+            Place::Dir(from) | Place::File(from) => {
+                self.send(Entry::Rename { from: from.to_owned(), to: text(to)?.to_owned() })
+            }
+        }
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        match self.place(path)? {
+            Place::Cache => self.cache().remove(path),
+            Place::Dir(_) => Err(ErrorKind::IsADirectory.into()),
+            Place::File(path) => self.send(Entry::Remove(path.to_owned())),
+        }
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        match self.place(path)? {
+            Place::Cache | Place::Dir(_) => self.send(Entry::CreateDir(text(path)?.to_owned())),
+            Place::File(_) => Err(ErrorKind::Unsupported.into()),
+        }
+    }
+
+    fn remove_dir(&self, path: &Path) -> io::Result<()> {
+        self.send(Entry::RemoveDir(text(path)?.to_owned()))
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        let dir = text(path)?;
+        if !dir.is_empty() {
+            let state = self.mirror().state.lock();
+            return Ok(state.directory.dirs().get(dir).ok_or(ErrorKind::NotFound)?.keys().cloned().collect());
+        }
+        let mut names = self.cache().list(path)?;
+        names.retain(|name| name != CHUNKS);
+        names.extend(self.mirror().state.lock().directory.dirs().keys().cloned());
+        sort_by(&mut names, Ord::cmp);
+        Ok(names)
+    }
+
+    fn sync_dir(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn sync_all(&self) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    fn is_in_place(&self) -> io::Result<bool> {
+        self.cache().is_in_place()
+    }
+
+    /// Records are refused when the journal nears its limit, or the cache is full of bytes that the bucket lacks.
+    fn free_bytes(&self) -> io::Result<u64> {
+        let (limits, kept) = (self.mirror().setup.limits, self.mirror().counters.kept_bytes.load(Ordering::Relaxed));
+        Ok(limits.journal_bytes.saturating_sub(self.0.journal_bytes()).min(limits.cache_bytes.saturating_sub(kept)))
+    }
+
+    fn capacity_bytes(&self) -> io::Result<u64> {
+        Ok(self.mirror().setup.limits.journal_bytes)
+    }
+}
+
+impl Handle {
+    fn mirror(&self) -> &Mirror {
+        &self.writer.mirror
+    }
+
+    fn queued_bytes(&self) -> usize {
+        self.mirror().state.lock().queue.bytes
+    }
+
+    /// How many of the bytes below `end` are not sent.
+    fn unsent(&self, end: u64) -> u64 {
+        let content = self.node.content.lock();
+        end.min(content.size).saturating_sub(content.sent)
+    }
+
+    /// Sends the next bytes below `end`, and returns whether more may follow.
+    fn send_part(&self, end: u64) -> io::Result<bool> {
+        let _changing = self.node.changing.lock();
+        let unsent = self.unsent(end);
+        let at = self.node.content.lock().sent;
+        if unsent == 0 {
+            return Ok(false);
+        }
+        let (file, length) = (
+            self.node.number,
+            if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) },
+        );
+        let mut bytes = vec![0; as_usize(length)];
+        self.mirror().read(&self.node, &mut bytes, at)?;
+        let wall_ms = self.mirror().setup.timing.now().wall_ms;
+        let mut state = self.mirror().state.lock();
+        if state.directory.node(file).is_none() {
+            return Ok(false);
+        }
+        state.send(Entry::Write { file, at, bytes: bytes.into(), wall_ms }).map(|()| length < unsent)
+    }
+}
+
+impl File for Handle {
+    fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
+        self.node.append(&self.mirror().cache, parts, pos)
+    }
+
+    fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+        self.mirror().read_at(&self.node, buf, pos)
+    }
+
+    fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
+        self.mirror().read_at_nowait(&self.node, buf, pos)
+    }
+
+    fn supports_nowait(&self) -> bool {
+        self.mirror().cache.probe.supports_nowait()
+    }
+
+    fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
+        self.mirror().send_to(&self.node, socket, pos, len)
+    }
+
+    fn device_reads(&self) -> Option<u64> {
+        self.mirror().cache.probe.device_reads()
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.node.size())
+    }
+
+    fn truncate(&self, length: u64) -> io::Result<()> {
+        let (_changing, file) = (self.node.changing.lock(), self.node.number);
+        if length > self.node.size() {
+            return Err(ErrorKind::Unsupported.into());
+        }
+        let mut state = self.mirror().state.lock();
+        let sent = self.node.content.lock().sent;
+        if length < sent {
+            state.send(Entry::Truncate { file, length })?;
+        }
+        self.node.content.lock().truncate(length);
+        Ok(())
+    }
+
+    /// Waits for the database only while the queue is longer than a group.
+    fn sync_data(&self) -> io::Result<()> {
+        let end = self.node.size();
+        while self.sending == Sending::Bulk && self.unsent(end) > self.mirror().sizes().part_bytes {
+            let Some(pack) = Pack::of_rewritten(&self.writer, self.node.number)? else { return Ok(()) };
+            pack.upload()?;
+        }
+        while self.unsent(end) > 0 {
+            if self.queued_bytes() > self.mirror().sizes().group_bytes {
+                self.writer.confirm().map_err(|error| as_io(&error))?;
+            }
+            if !self.send_part(end)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn send(&self, end: u64) -> io::Result<bool> {
+        let has_room = self.queued_bytes() <= 2 * self.mirror().sizes().group_bytes;
+        while has_room && self.send_part(end)? {}
+        Ok(has_room)
+    }
+
+    fn flush_route(&self, end: u64) -> FlushRoute {
+        match self.sending {
+            _ if self.unsent(end) == 0 => FlushRoute::Sent,
+            Sending::InParts if self.writer.prefers_upload(&self.node) => FlushRoute::Upload(self.node.number),
+            Sending::InParts | Sending::Whole | Sending::Bulk => FlushRoute::Sync,
+        }
+    }
+
+    /// A cache is never older than its process, so it holds nothing that a failed flush has lost.
+    fn drop_cache(&self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,63 @@
+//! Estimates which records an earlier state lacks, from the lengths of the segments alone.
+
+use oncelog_engine::SortedMap;
+
+use crate::format::FileNumber;
+use crate::manifest::Manifest;
+use crate::mirror::Mirror;
+use crate::view::{is_segment, segments};
+
+/// The records that a partition loses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Loss {
+    /// The name of its directory.
+    pub partition: String,
+    pub bytes: u64,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Segment {
+    file: FileNumber,
+    bytes: u64,
+}
+
+/// The segments of each partition by name, which is in the order of their offsets.
+pub(super) type Segments = SortedMap<String, SortedMap<String, Segment>>;
+
+pub(super) fn of_manifest(manifest: &Manifest) -> Segments {
+    let mut all = Segments::new();
+    for file in manifest.files.iter().filter(|file| is_segment(&file.path)) {
+        if let Some((dir, name)) = file.path.split_once('/') {
+            let segment = Segment { file: file.number, bytes: file.length() };
+            all.entry(dir.to_owned()).or_default().insert(name.to_owned(), segment);
+        }
+    }
+    all
+}
+
+pub(super) fn of_mirror(mirror: &Mirror) -> Segments {
+    let mut all = Segments::new();
+    for (dir, files) in mirror.state.lock().directory.dirs().iter() {
+        let own = segments(files).map(|(name, node)| (name.clone(), Segment { file: node.number, bytes: node.size() }));
+        all.insert(dir.clone(), own.collect());
+    }
+    all
+}
+
+/// Counts what lies beyond the end of each earlier log. Segments before its last one can only have been compacted.
+pub(super) fn between(earlier: &Segments, later: &Segments) -> Vec<Loss> {
+    let mut losses = Vec::new();
+    for (partition, segments) in later.iter() {
+        let end = earlier.get(partition).and_then(|segments| segments.iter().next_back());
+        let new_bytes = |(name, segment): (&String, &Segment)| match end {
+            Some((_, last)) if last.file == segment.file => segment.bytes.saturating_sub(last.bytes),
+            Some((last_name, _)) if name < last_name => 0,
+            Some(_) | None => segment.bytes,
+        };
+        let bytes = segments.iter().map(new_bytes).sum();
+        if bytes > 0 {
+            losses.push(Loss { partition: partition.clone(), bytes });
+        }
+    }
+    losses
+}

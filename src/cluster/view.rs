@@ -1,0 +1,304 @@
+//! A follower's [`Disk`] for one log: its files with the lengths that they had at one moment. Every such moment is a state
+//! that a crash could leave, so the broker's own code opens the log on it.
+//!
+//! A view holds its files, so it can be read after the leader has renamed or removed them.
+
+use std::io::{self, ErrorKind, IoSlice};
+use std::ops::Range;
+use std::os::fd::BorrowedFd;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use oncelog_engine::SortedMap;
+use oncelog_engine::log::SegmentSettings;
+use oncelog_store::Sizes;
+use oncelog_store::disk::{Disk, File};
+
+use super::backend::Unavailable;
+use super::cache::{Local, as_usize};
+use super::directory::Dir;
+use super::mirror::Mirror;
+use super::node::Node;
+
+/// Only the interval matters, because nothing is appended.
+pub const VIEW_SETTINGS: SegmentSettings = SegmentSettings {
+    segment_bytes: u32::MAX,
+    segment_index_bytes: u32::MAX,
+    index_interval_bytes: 4_096,
+    segment_ms: i64::MAX,
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// Writes are discarded, and what is read stays in the cache longest.
+    Warming,
+    /// Writes fail, because a log that relied on one would give wrong records.
+    Reading,
+}
+
+/// How a view compares with its log now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Currency {
+    Current,
+    /// The log has other segments. What the view has is still right.
+    Outdated,
+    /// Bytes that it has were truncated.
+    Void,
+}
+
+pub struct View {
+    mirror: Arc<Mirror>,
+    purpose: Purpose,
+    dir: String,
+    files: Mutex<SortedMap<PathBuf, Arc<ViewedFile>>>,
+    /// The segments as it found them, oldest first.
+    segments: Vec<Arc<ViewedFile>>,
+    /// The last comparison, and the mirror's count of reshapes then.
+    compared: Mutex<(Currency, u64)>,
+}
+
+struct ViewedFile {
+    mirror: Arc<Mirror>,
+    purpose: Purpose,
+    /// `None` for a new file.
+    node: Option<Arc<Node>>,
+    truncations: u64,
+    size: AtomicU64,
+}
+
+pub(super) fn is_segment(path: &str) -> bool {
+    path.ends_with(".log")
+}
+
+pub(super) fn segments(files: &Dir) -> impl Iterator<Item = (&String, &Arc<Node>)> {
+    files.iter().filter(|(name, _)| is_segment(name))
+}
+
+/// Tells eviction which chunks to keep longest.
+fn mark(node: &Node, range: &Range<u64>, is_needed: bool) {
+    for span in node.content.lock().local.overlapping(range) {
+        if let Local::Chunk(chunk) = &span.value {
+            chunk.is_needed_to_open.store(is_needed, Ordering::Relaxed);
+        }
+    }
+}
+
+impl View {
+    /// See [`Sizes::followed_bytes`](super::Sizes::followed_bytes).
+    pub fn max_followed_bytes(&self) -> u64 {
+        self.mirror.sizes().followed_bytes
+    }
+
+    /// Call this, [`grow`](Self::grow) and [`currency`](Self::currency) only between two polls of a follower. On a leader
+    /// the files have bytes that are not confirmed.
+    pub fn for_reading(mirror: &Arc<Mirror>, dir: &str) -> Self {
+        let files = mirror.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
+        Self::of(mirror, dir, &files, Purpose::Reading)
+    }
+
+    pub(super) fn of(mirror: &Arc<Mirror>, dir: &str, files: &Dir, purpose: Purpose) -> Self {
+        let file = |(name, node): (&String, &Arc<Node>)| {
+            if purpose == Purpose::Warming {
+                mark(node, &(0..u64::MAX), false);
+            }
+            let (mirror, content) = (Arc::clone(mirror), node.content.lock());
+            let (size, truncations) = (content.size.into(), content.truncations);
+            let file = ViewedFile { mirror, purpose, node: Some(Arc::clone(node)), truncations, size };
+            (Path::new(dir).join(name), Arc::new(file))
+        };
+        let viewed: SortedMap<PathBuf, _> = files.iter().map(file).collect();
+        let segments =
+            segments(files).filter_map(|(name, _)| viewed.get(&Path::new(dir).join(name))).cloned().collect();
+        let compared = Mutex::new((Currency::Current, mirror.counters.reshapes.load(Ordering::Relaxed)));
+        Self { mirror: Arc::clone(mirror), purpose, dir: dir.to_owned(), files: Mutex::new(viewed), segments, compared }
+    }
+
+    /// Lets the last segment reach as far as it can be read without a download. Returns whether it has grown.
+    pub fn grow(&self) -> bool {
+        let Some(ViewedFile { node: Some(node), size, .. }) = self.segments.last().map(|last| &**last) else {
+            return false;
+        };
+        let end = self.mirror.cached_end(node, size.load(Ordering::Relaxed));
+        size.fetch_max(end, Ordering::Relaxed) < end
+    }
+
+    /// Returns the length of the last segment in the view, and in the journal.
+    pub fn lengths(&self) -> (u64, u64) {
+        let of = |last: &Arc<ViewedFile>| Some((last.size.load(Ordering::Relaxed), last.node.as_ref()?.size()));
+        self.segments.last().and_then(of).unwrap_or_default()
+    }
+
+    /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
+    pub fn currency(&self) -> Currency {
+        let (mut compared, reshapes) = (self.compared.lock(), self.mirror.counters.reshapes.load(Ordering::Relaxed));
+        if compared.1 != reshapes {
+            *compared = (self.compare(), reshapes);
+        }
+        compared.0
+    }
+
+    fn compare(&self) -> Currency {
+        let is_cut = |file: &Arc<ViewedFile>| {
+            file.node.as_ref().is_some_and(|it| it.content.lock().truncations != file.truncations)
+        };
+        if self.files.lock().values().any(is_cut) {
+            return Currency::Void;
+        }
+        let state = self.mirror.state.lock();
+        let now = state.directory.dirs().get(&self.dir).into_iter().flat_map(segments).map(|(_, node)| node.number);
+        let then = self.segments.iter().filter_map(|file| Some(file.node.as_ref()?.number));
+        if now.eq(then) { Currency::Current } else { Currency::Outdated }
+    }
+
+    fn file(&self, path: &Path) -> io::Result<Arc<ViewedFile>> {
+        Ok(self.files.lock().get(path).cloned().ok_or(ErrorKind::NotFound)?)
+    }
+}
+
+impl Purpose {
+    fn write(self) -> io::Result<()> {
+        match self {
+            Self::Warming => Ok(()),
+            Self::Reading => Err(io::Error::other("the log needs a change that only the leader can make")),
+        }
+    }
+}
+
+impl Disk for View {
+    fn sizes(&self) -> Sizes {
+        self.mirror.cache.disk.sizes()
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        Ok(self.file(path)?)
+    }
+
+    fn create(&self, _: &Path) -> io::Result<Arc<dyn File>> {
+        let (mirror, purpose) = (Arc::clone(&self.mirror), self.purpose);
+        purpose.write()?;
+        Ok(Arc::new(ViewedFile { mirror, purpose, node: None, truncations: 0, size: AtomicU64::new(0) }))
+    }
+
+    fn is_replicated(&self) -> bool {
+        true
+    }
+
+    fn size(&self, path: &Path) -> io::Result<u64> {
+        self.file(path)?.size()
+    }
+
+    fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        Ok(self.file(path)?.node.as_ref().map_or(0, |node| node.content.lock().modified_ms))
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        let files = self.files.lock();
+        Ok(path == Path::new(&self.dir) && !files.is_empty() || files.contains_key(path))
+    }
+
+    fn rename(&self, _: &Path, _: &Path) -> io::Result<()> {
+        self.purpose.write()
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.files.lock().remove(path);
+        Ok(())
+    }
+
+    fn create_dir(&self, _: &Path) -> io::Result<()> {
+        self.purpose.write()
+    }
+
+    fn remove_dir(&self, _: &Path) -> io::Result<()> {
+        self.purpose.write()
+    }
+
+    fn list(&self, _: &Path) -> io::Result<Vec<String>> {
+        Ok(self.files.lock().keys().filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect())
+    }
+
+    fn sync_dir(&self, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn sync_all(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn free_bytes(&self) -> io::Result<u64> {
+        Ok(u64::MAX)
+    }
+}
+
+impl ViewedFile {
+    fn within(&self, pos: u64, len: usize) -> usize {
+        len.min(as_usize(self.size.load(Ordering::Relaxed).saturating_sub(pos)))
+    }
+
+    /// A short or changed transaction index would show aborted records, so a read that a truncation has met must fail.
+    fn unless_cut<T>(&self, node: &Node, read: io::Result<T>) -> io::Result<T> {
+        let is_whole = self.purpose == Purpose::Warming || node.content.lock().truncations == self.truncations;
+        if is_whole {
+            read
+        } else {
+            Err(io::Error::other(Unavailable::new("the leader has truncated the file".to_owned())))
+        }
+    }
+}
+
+impl File for ViewedFile {
+    fn write_at(&self, _: &[IoSlice<'_>], _: u64) -> io::Result<()> {
+        self.purpose.write()
+    }
+
+    fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+        let Some(node) = &self.node else { return Ok(0) };
+        let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
+        if self.purpose == Purpose::Reading {
+            return self.unless_cut(node, self.mirror.read_at(node, buf, pos));
+        }
+        let read = self.mirror.read(node, buf, pos)?;
+        mark(node, &(pos..pos + read as u64), true);
+        Ok(read)
+    }
+
+    fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
+        let Some(node) = &self.node else { return Ok(None) };
+        let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
+        self.unless_cut(node, self.mirror.read_at_nowait(node, buf, pos))
+    }
+
+    fn supports_nowait(&self) -> bool {
+        self.mirror.cache.probe.supports_nowait()
+    }
+
+    fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
+        let node = self.node.as_ref().ok_or(ErrorKind::Unsupported)?;
+        self.unless_cut(node, Ok(()))?;
+        self.mirror.send_to(node, socket, pos, self.within(pos, len))
+    }
+
+    fn device_reads(&self) -> Option<u64> {
+        self.mirror.cache.probe.device_reads()
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.size.load(Ordering::Relaxed))
+    }
+
+    fn truncate(&self, length: u64) -> io::Result<()> {
+        self.size.fetch_min(length, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn drop_cache(&self) -> io::Result<()> {
+        Ok(())
+    }
+}

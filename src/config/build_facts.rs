@@ -1,0 +1,14 @@
+//! What the program knows about how it was built.
+
+/// Only the program's own crate is compiled again for each commit, so it passes these down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BuildFacts {
+    pub revision: &'static str,
+    pub rustc: &'static str,
+}
+
+impl Default for BuildFacts {
+    fn default() -> Self {
+        Self { revision: "unknown", rustc: "unknown" }
+    }
+}

@@ -1,0 +1,198 @@
+//! Typical bugs of a transactional broker. The simulator enables them one at a time to prove that it detects them.
+//!
+//! Without the feature `testing`, [`is_in`] is the constant `false`. With it, a bug is on only for a thread that has called
+//! `put_in`, which only the simulator does.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Bug {
+    /// Markers enter the journal before their decision.
+    MarkersBeforeDecision,
+    /// Replies are sent before the commit that they depend on is on disk.
+    AnswerBeforeStore,
+    /// A producer snapshot covers batches that are not on disk.
+    SnapshotNewerThanLog,
+    /// A failed sync is retried on the same descriptor, and its success is trusted.
+    FsyncRetried,
+    /// Entries of the aborted index are lost when their segment is sealed.
+    AbortedIndexLostAtRoll,
+    /// A transaction's offsets are stored with a later commit than its decision.
+    OffsetsOutsideDecision,
+    /// A partition confirms a seal but leaves the grant open.
+    SealClosesNothing,
+    /// A transaction is decided as soon as the request arrives, without sealing its partitions.
+    DecisionAtReceipt,
+    /// Rows of pending markers stay in the store after startup has written the markers.
+    PendingMarkersKeptAfterStart,
+    /// The group's generation is checked when a request arrives, but its offset is staged a turn later.
+    GenerationCheckedApart,
+    /// A marker is written early into a log whose end the journal does not know.
+    MarkerIntoUnknownLog,
+    /// Startup keeps markers that are beyond the journal's end.
+    UnprovenTailBelieved,
+    /// The journal is settled without flushing the logs.
+    HalfReusedBeforeFiles,
+    /// The journal relies on a segment whose name is not flushed.
+    HalfReusedBeforeNames,
+    /// The journal is settled without flushing the write-ahead log of `meta.db`.
+    HalfReusedBeforeRows,
+    /// The row of pending markers is removed before the markers are on disk.
+    PendingMarkersRemovedEarly,
+    /// A small append enters the journal while a large one before it is still being flushed.
+    SmallOvertakesLarge,
+    /// Startup replays commits that `meta.db` already has.
+    OldRowsOverNew,
+    /// A journal group from an earlier incarnation is accepted because its checksum is valid.
+    OldGenerationRead,
+    /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
+    AbortedBatchRepeated,
+    /// After a restore, transactional ids keep their producers and their open transactions.
+    RestoreKeepsProducers,
+    /// After a restore, transactional ids get their next epoch instead of a new producer id.
+    RestoreOnlyRaisesEpoch,
+    /// After a restore, groups keep their members.
+    RestoreKeepsMembers,
+    /// Producer ids continue from the stored end, although the rows may be an old copy.
+    ProducerIdRepeated,
+    /// A partition that cannot be opened reports every seal at offset 0, so its marker is skipped.
+    UnopenedSealedAtZero,
+    /// A flush of the whole file system is trusted although an earlier one failed.
+    SyncfsErrorForgotten,
+    /// A segment whose file is missing is taken for one that retention has deleted.
+    MissingSegmentSkipped,
+    /// An acknowledgment of a share group is answered, but not stored.
+    AcknowledgmentNotStored,
+    /// A share group with `read_committed` is offered aborted records.
+    AbortedRecordsOffered,
+    /// Offsets whose records compaction has removed are acquired.
+    GapsAcquired,
+    /// A record whose lock times out counts as done.
+    ExpiredLockFinishes,
+    /// A change of a share group's window wakes no fetch.
+    WindowWakesNobody,
+    /// A record that waits for its dead letter is stored as done.
+    DeadRecordsStoredAsDone,
+    /// A batch of dead letters is appended although its producer id is not stored.
+    ShipmentNotStored,
+    /// A batch of dead letters whose result is unknown is sent again under a new producer id.
+    ShipmentNotRepeated,
+    /// A partition goes to its next member while the previous one is still revoking it.
+    RevokedPartitionReassigned,
+    /// What a member is assigned within a group epoch is not stored.
+    AssignmentNotStored,
+    /// Compaction removes an expired tombstone that is the log's last record.
+    LastRecordRemoved,
+    /// The database appends a group although its predecessor is not in the journal.
+    AppendWithoutPredecessor,
+    /// The database trims for a caller whose position it does not contain.
+    TrimWithoutPosition,
+    /// The database trims a table that holds newer groups than the caller knows.
+    TrimOfLiveTable,
+    /// A group that raises the lap is appended again without the trim that a fail-over has lost.
+    LapRaisedWithoutTrim,
+    /// A group that is found in the journal after an error counts as confirmed.
+    FoundGroupConfirmed,
+    /// A group gets more entries when it is appended again.
+    RetriedGroupGrows,
+    /// A marker enters the cluster's journal before its decision.
+    MarkerSentBeforeDecision,
+    /// A resync asks for the last group that was sent, not the last that was confirmed.
+    ResyncFromLastSent,
+    /// A follower applies a group as soon as it has read it.
+    UnconfirmedGroupApplied,
+    /// Group commit releases its waiters without a confirm.
+    ReplyBeforeConfirm,
+    /// A reply that stores nothing, such as that of OffsetFetch, waits for no new group.
+    ReadWithoutNewGroup,
+    /// AddPartitionsToTxn is answered before its row is confirmed, as on a single node.
+    AdditionNotConfirmed,
+    /// EndTxn is answered when its partitions have reported, although a deleted one reports without any group.
+    CompletedBeforeConfirmed,
+    /// The commits of a cluster leave out the rows that a single node's journal omits.
+    AccessRowsLeftOut,
+    /// An upload brings back bytes that were truncated after its cut.
+    TruncatedBytesStored,
+    /// A piece of a bulk file enters the journal although its upload has not succeeded.
+    StoredBeforeUpload,
+    /// The same for a piece of an append.
+    BulkStoredBeforeUpload,
+    /// A lax follower claims the lead although the last group that it has read makes the cluster stricter.
+    UnappliedStrictnessIgnored,
+    /// A follower that is behind tells a consumer that its offset is out of range.
+    FollowerSaysOutOfRange,
+    /// Chunks are evicted although the bucket lacks their bytes.
+    UnstoredBytesEvicted,
+    /// A checkpoint lacks the bytes of files that are removed after its cut.
+    CutHoldsNothing,
+    /// A manifest is uploaded before its `Stored` entries are confirmed.
+    ManifestBeforeStored,
+    /// Garbage collection deletes objects that are newer than the oldest checkpoint's floor.
+    CollectedAboveFloor,
+    /// Garbage collection deletes objects that only a root names.
+    RootsCollected,
+    /// A cut's floor passes an object whose upload is under way.
+    NameClosedBeforeStored,
+    /// A leader goes on with a bucket that lacks its last checkpoint.
+    BucketTakenOnTrust,
+    /// The bucket is checked before a checkpoint, but not after each upload.
+    UploadNotWitnessed,
+    /// A new leader does not save the state before a deletion that the last one has stored.
+    DeletionLostInTakeOver,
+    /// A checkpoint is dropped although the state before a deletion builds on it.
+    BaseOfTailThinnedOut,
+    /// A checkpoint halts the cluster over lost groups that its own leader can append again.
+    HaltedBeforeRepair,
+    /// A broker halts the cluster over lost groups that another one is appending again.
+    HaltedDuringRepair,
+    /// A broker whose database was replaced compares its groups with the journal of the new cluster.
+    ResyncWithAnotherCluster,
+    /// A rescue has entries that the database has not confirmed.
+    UnconfirmedEntriesRescued,
+    /// A rescue goes on without an object whose upload has failed.
+    RescueSkipsFailedUpload,
+    /// A restore uses a rescue although a checkpoint is newer.
+    StaleRescueRestored,
+    /// Garbage collection deletes a rescue that is newer than its checkpoint.
+    LatestRescueCollected,
+    /// A restore looks for no living leader if its database has the newest checkpoint.
+    CopyOfDatabaseTrusted,
+    /// A newer release raises the format as soon as it leads.
+    ClaimInOwnFormat,
+    /// The format is raised although a member lacks the new one.
+    UpgradedWithoutAllMembers,
+    /// A follower does not open a log again after its chunks were evicted or replaced.
+    WarmedOnlyOnce,
+    /// A change of credentials is answered before a silent member's lease has passed.
+    SilentMemberNotAwaited,
+    /// A follower renews its lease although it has not read to the journal's end.
+    LeaseRenewedWhileBehind,
+}
+
+/// Whether the bug is enabled, which it never is outside the simulator.
+#[cfg(not(feature = "testing"))]
+pub const fn is_in(_bug: Bug) -> bool {
+    false
+}
+
+#[cfg(feature = "testing")]
+mod switch {
+    use std::cell::Cell;
+
+    use super::Bug;
+
+    thread_local! {
+        static IN: Cell<Option<Bug>> = const { Cell::new(None) };
+    }
+
+    /// Whether the bug is enabled on this thread.
+    pub fn is_in(bug: Bug) -> bool {
+        IN.with(|which| which.get() == Some(bug))
+    }
+
+    /// Enables one bug on this thread, or none.
+    pub fn put_in(bug: Option<Bug>) {
+        IN.with(|which| which.set(bug));
+    }
+}
+
+#[cfg(feature = "testing")]
+pub use switch::{is_in, put_in};

@@ -1,0 +1,26 @@
+//! The two HTTP ports: [`admin`] for metrics, health checks and operators' tools, and `console` for browsers.
+//!
+//! This crate must not know how anything is stored, nor Kafka's messages.
+//!
+//! Each port checks where a request comes from and who sent it, then `router` finds its route in the tables that stand
+//! beside the handlers. [`admin_client`] and [`probe`] are the other end, which the commands use. In cluster
+//! mode, `member` stands before both ports, and forwards to the leader.
+
+pub mod admin;
+pub mod admin_client;
+mod attempts;
+mod caller;
+mod connections;
+pub mod console;
+pub mod member;
+mod origin;
+pub mod probe;
+mod query;
+mod response;
+mod rights;
+mod router;
+mod sessions;
+pub mod v1;
+
+use caller::Caller;
+use response::ApiError;

@@ -1,0 +1,148 @@
+//! Shows keys and values to people: decodes those that a schema registry describes, searches them, and writes records as
+//! JSON Lines and CSV. The console and `oncelog consume` share it. Nothing on the path of a Kafka request uses it.
+//!
+//! This crate must not know the broker's state.
+
+mod avro;
+pub mod csv;
+mod json;
+pub mod json_line;
+pub mod panics;
+mod protobuf;
+mod registry;
+mod schema;
+mod search;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use registry::Registry;
+use registry::{Failure, Found};
+use schema::{Parts, Schema, Source};
+pub use search::Search;
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+
+use oncelog_engine::SortedMap;
+use oncelog_engine::batch::contents::StoredRecord;
+
+/// How many schemas one reader keeps at hand. The registry's cache has the others.
+const KEPT_SCHEMAS: usize = 16;
+
+/// A key or value that begins as Confluent's serializers write it: a zero byte, and a schema id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Framed {
+    pub schema_id: i32,
+    pub meaning: Meaning,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Meaning {
+    /// No registry is set.
+    Unknown,
+    /// `json` is one line.
+    Decoded { format: &'static str, json: String },
+    /// Holds the end of a sentence that begins with "not decoded:".
+    Undecoded(String),
+    /// The same, but the registry may give the schema later.
+    Unanswered(String),
+}
+
+impl Framed {
+    pub fn json(&self) -> Option<&str> {
+        match &self.meaning {
+            Meaning::Decoded { json, .. } => Some(json),
+            Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_) => None,
+        }
+    }
+}
+
+/// A record with what its key and value mean.
+pub struct Shown<'a> {
+    pub record: &'a StoredRecord<'a>,
+    pub key: Option<Framed>,
+    pub value: Option<Framed>,
+}
+
+impl Shown<'_> {
+    fn meanings(&self) -> impl Iterator<Item = &Meaning> {
+        [&self.key, &self.value].into_iter().flatten().map(|framed| &framed.meaning)
+    }
+
+    /// Whether a registry is set, and a search has seen only the stored bytes of the key or the value.
+    pub fn is_undecoded(&self) -> bool {
+        self.meanings().any(|meaning| matches!(meaning, Meaning::Undecoded(_) | Meaning::Unanswered(_)))
+    }
+}
+
+/// Splits off the schema id. Registries count from 1, so a small number in eight bytes is not taken for one.
+fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
+    let (id, body) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
+    Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
+}
+
+fn meaning(schema: &Schema, body: &[u8]) -> Meaning {
+    match schema.decode(body) {
+        Ok(json) => Meaning::Decoded { format: schema.format(), json },
+        Err(flaw) => Meaning::Undecoded(flaw.to_string()),
+    }
+}
+
+/// Decodes what follows a schema id, with a schema that is at hand. Each of the `references` is a name and a text.
+pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[u8]) -> Meaning {
+    let source = |(name, text): &(&str, &str)| Source { name: (*name).to_owned(), text: (*text).to_owned() };
+    let references: Vec<Source> = references.iter().map(source).collect();
+    let parsed = Schema::parse(kind, text, &references, &mut Parts::default());
+    parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, body))
+}
+
+/// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
+pub struct Decoder {
+    registry: Option<(Arc<Registry>, Handle)>,
+    /// How much longer it may wait for the registry, in all.
+    patience: Duration,
+    waited: Duration,
+    schemas: SortedMap<i32, Found>,
+}
+
+impl Decoder {
+    /// With a registry, this must be called within a runtime, which must run while the decoder is used.
+    pub fn new(registry: Option<&Arc<Registry>>, patience: Duration) -> Self {
+        let registry = registry.map(|registry| (Arc::clone(registry), Handle::current()));
+        Self { registry, patience, waited: Duration::ZERO, schemas: SortedMap::new() }
+    }
+
+    /// The time that it has spent waiting for the registry.
+    pub fn waited(&self) -> Duration {
+        self.waited
+    }
+
+    pub fn show<'a>(&mut self, record: &'a StoredRecord<'a>) -> Shown<'a> {
+        let [key, value] = [record.key, record.value].map(|bytes| self.decode(bytes?));
+        Shown { record, key, value }
+    }
+
+    fn decode(&mut self, bytes: &[u8]) -> Option<Framed> {
+        let (schema_id, body) = unframe(bytes)?;
+        let Some((registry, runtime)) = &self.registry else {
+            return Some(Framed { schema_id, meaning: Meaning::Unknown });
+        };
+        if self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&schema_id) {
+            self.schemas.clear();
+        }
+        let schema = self.schemas.entry(schema_id).or_insert_with(|| {
+            let began = Instant::now();
+            let found = runtime.block_on(registry.schema(schema_id, self.patience.saturating_sub(self.waited)));
+            self.waited += began.elapsed();
+            found
+        });
+        let meaning = match schema {
+            Ok(schema) => meaning(schema, body),
+            Err(Failure::OfSchema(why)) => Meaning::Undecoded(why.clone()),
+            Err(Failure::Away(why) | Failure::Unanswered(why)) => Meaning::Unanswered(why.clone()),
+        };
+        Some(Framed { schema_id, meaning })
+    }
+}
