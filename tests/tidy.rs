@@ -402,3 +402,36 @@ fn links_in_docs_lead_to_a_file_and_a_heading() {
     }
     none(&wrong);
 }
+
+/// The folders of `oncelog-runtime`. Each may use only those before it.
+const RUNTIME: [&str; 13] = [
+    "waiting",
+    "audit",
+    "policy",
+    "messages",
+    "events",
+    "owners",
+    "scheduler",
+    "recovery",
+    "background",
+    "cluster",
+    "reading",
+    "broker",
+    "dead_letters",
+];
+
+#[test]
+fn the_folders_of_the_runtime_depend_one_way() {
+    let mut wrong = Vec::new();
+    for (path, text) in rust("src/runtime").iter().filter(|(path, _)| !is_test(path)) {
+        let Some(own) = RUNTIME.iter().position(|folder| in_part(path, &format!("runtime/{folder}"))) else {
+            assert!(in_part(path, "runtime/harness") || in_part(path, "runtime/lib"), "{}", path.display());
+            continue;
+        };
+        for (n, line) in code(text) {
+            let later = RUNTIME.iter().skip(own + 1).filter(|folder| line.contains(&format!("crate::{folder}")));
+            wrong.extend(later.map(|folder| format!("{}:{n}: it may not use `{folder}`", path.display())));
+        }
+    }
+    none(&wrong);
+}

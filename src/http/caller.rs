@@ -61,7 +61,7 @@ impl Caller {
             let is_valid = session.upgrade().is_some_and(|session| session.is_valid(broker));
             is_valid.then_some(()).ok_or_else(|| ApiError::unauthorized("The session has ended. Sign in again."))?;
         }
-        let permissions = self.principal().map(|principal| broker.permissions(principal, self.address.ip()));
+        let permissions = self.principal().map(|principal| broker.reader().permissions(principal, self.address.ip()));
         Ok(Self { permissions: permissions.unwrap_or_else(Permissions::unrestricted), ..self.clone() })
     }
 

@@ -66,24 +66,24 @@ fn timestamp(wall_ms: i64) -> String {
 
 // ---- What has changed ----
 
-pub(super) type Configs = SortedMap<String, String>;
+pub(crate) type Configs = SortedMap<String, String>;
 
 /// A key that this release does not know came with an import, and its value could be a secret.
-pub(super) fn topic_configs(settings: &TopicSettings) -> Configs {
+pub(crate) fn topic_configs(settings: &TopicSettings) -> Configs {
     let mut configs: Configs = settings.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     configs.extend(settings.unknown().map(|key| (key.to_owned(), "(hidden)".to_owned())));
     configs
 }
 
 /// For example `"t", partitions 3, configs [retention.ms="1000"]`.
-pub(super) fn topic(name: &str, partitions: i32, settings: &TopicSettings) -> String {
+pub(crate) fn topic(name: &str, partitions: i32, settings: &TopicSettings) -> String {
     let config = |(key, value): (String, String)| format!("{}={value:?}", key.escape_debug());
     let configs: Vec<String> = topic_configs(settings).into_iter().map(config).collect();
     format!("{name:?}, partitions {partitions}, configs [{}]", configs.join(", "))
 }
 
 /// Returns `None` if nothing has changed.
-pub(super) fn changed_configs(kind: &str, name: &str, before: &Configs, after: &Configs) -> Option<String> {
+pub(crate) fn changed_configs(kind: &str, name: &str, before: &Configs, after: &Configs) -> Option<String> {
     let value = |configs: &Configs, key: &String| {
         configs.get(key).map_or("the default".to_owned(), |value| format!("{value:?}"))
     };
@@ -97,14 +97,14 @@ pub(super) fn changed_configs(kind: &str, name: &str, before: &Configs, after: &
 
 /// A group's offset in one partition, before and after a request.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct MovedOffset {
-    pub(super) part: PartitionId,
-    pub(super) before: Option<Offset>,
-    pub(super) after: Option<Offset>,
+pub(crate) struct MovedOffset {
+    pub(crate) part: PartitionId,
+    pub(crate) before: Option<Offset>,
+    pub(crate) after: Option<Offset>,
 }
 
 /// For example `t-0 from 7 to 2, t-1 from 5 to none`.
-pub(super) fn moved_offsets(catalog: &Catalog, moved: &[MovedOffset]) -> String {
+pub(crate) fn moved_offsets(catalog: &Catalog, moved: &[MovedOffset]) -> String {
     let text = |offset: Option<Offset>| offset.map_or("none".to_owned(), |offset| offset.to_string());
     let one = |moved: &MovedOffset| {
         let (topic, index) = catalog.part(moved.part)?;

@@ -1,35 +1,26 @@
 //! Executes requests in the right order: decide, store, then reply.
 //!
-//! Each piece of mutable state has one owner, either [`coordinator::Coordinator`] or a [`partition::PartitionOwner`].
-//! An owner is a plain value that takes [`messages`] and returns the messages to send. Threads only deliver and wait.
-//! This crate must know neither Kafka's wire format nor SQL.
+//! This crate must know neither Kafka's wire format nor SQL. Each folder uses only those above it in this table:
 //!
-//! Requests enter through [`broker::Broker`]. `coordinator/end_txn.rs` follows a commit from request to reply.
+//! | Folder | Job |
+//! |---|---|
+//! | [`waiting`], [`audit`], [`policy`] | Small tools, the audit log, and the policy of ACLs |
+//! | [`messages`] | What owners receive and send |
+//! | [`events`] | What the log, metrics, traces and the console are told |
+//! | [`owners`] | The coordinator and the partitions. `coordinator/end_txn.rs` follows a commit from request to reply. |
+//! | [`scheduler`] | Which thread runs which turn |
+//! | [`recovery`], [`background`] | Opening the partitions at startup; retention, compaction and the scrub |
+//! | [`cluster`] | When the steps of a follower and a leader are due |
+//! | [`reading`] | Fetch, on a leader and on a follower |
+//! | [`broker`] | The entry point of all requests |
+//! | [`dead_letters`] | Writing the dead letters of share groups |
 
-pub mod aborts;
-pub mod access;
-pub mod administration;
 pub mod audit;
-pub mod backup;
+pub mod background;
 pub mod broker;
 pub mod cluster;
-pub mod codec_pool;
-pub mod compaction;
-mod consumer_groups;
-pub mod coordinator;
-pub mod courier;
-pub mod damage;
-pub mod declared;
-pub mod denials;
-pub mod disk_space;
-pub mod disk_use;
+pub mod dead_letters;
 pub mod events;
-pub mod faults;
-pub mod fencing;
-pub mod fetch_sessions;
-pub mod flush_queue;
-pub mod futures;
-pub mod group_commit;
 #[cfg(any(test, feature = "testing"))]
 #[allow(
     clippy::unwrap_used,
@@ -39,25 +30,10 @@ pub mod group_commit;
     reason = "this is test code, where a panic is the right way to fail"
 )]
 pub mod harness;
-pub mod history;
-mod inspect;
-pub mod log_ends;
-pub mod log_reads;
 pub mod messages;
-pub mod partition;
-pub mod partitions;
-pub mod pending_replies;
-pub mod quotas;
-pub mod readable;
-pub mod readiness;
+pub mod owners;
+pub mod policy;
+pub mod reading;
 pub mod recovery;
-pub mod response_memory;
-pub mod restored;
-pub mod retention;
-pub mod rounds;
-pub mod router;
-pub mod scrubber;
-pub mod share_groups;
-pub mod sleeper;
-pub mod warnings;
-pub mod work_queue;
+pub mod scheduler;
+pub mod waiting;

@@ -6,8 +6,8 @@ use oncelog_engine::catalog::{
     Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
 };
 use oncelog_runtime::broker::Broker;
+use oncelog_runtime::broker::declared::{invalid_topic, topic_spec};
 use oncelog_runtime::cluster::View;
-use oncelog_runtime::declared::{invalid_topic, topic_spec};
 
 use super::settings::defaults;
 use super::{StartError, declared_access};

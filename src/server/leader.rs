@@ -10,9 +10,10 @@ use parking_lot::Mutex;
 use oncelog_cluster::{Pace, Writer};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, UPLOADS_AT_ONCE, Upkeep};
-use oncelog_runtime::partitions::Partitions;
-use oncelog_runtime::router::{OnBroken, Router};
+use oncelog_runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, Upkeep};
+use oncelog_runtime::scheduler::partitions::Partitions;
+use oncelog_runtime::scheduler::router::{OnBroken, Router};
+use oncelog_runtime::scheduler::uploads::UPLOADS_AT_ONCE;
 use oncelog_store::StoreError;
 
 use super::StartError;

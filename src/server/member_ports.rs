@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use oncelog_broker::api::FollowerFetch;
+use oncelog_runtime::reading::{FetchReader, Logs};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -99,9 +101,11 @@ impl ClusterPorts {
             contact.settings.clone().unwrap_or_default(),
         ));
         let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
-        let reader = Arc::new(super::follower_reads::handlers((config, clock), metrics, &membership)?);
+        let reader =
+            FetchReader::new(Logs::Followed(Arc::clone(&membership)), config, clock.clone(), Arc::clone(metrics));
+        let fetch = Arc::new(FollowerFetch { reader, config: Arc::clone(config) });
         let following =
-            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds), reader);
+            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds), fetch);
         let observer = ConnectionObserver {
             metrics: Arc::clone(metrics),
             connected: Arc::clone(connected),

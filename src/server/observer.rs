@@ -7,7 +7,7 @@ use oncelog_broker::api::service::Peer;
 use oncelog_broker::net::{CloseReason, Observer};
 use oncelog_metrics::{AuthenticationResult, Credential, Metrics};
 use oncelog_runtime::cluster::{Lead, Membership};
-use oncelog_runtime::fencing::ConnectedClients;
+use oncelog_runtime::events::fencing::ConnectedClients;
 use oncelog_wire::Api;
 
 use super::wrong_listener::WrongListener;

@@ -12,8 +12,8 @@ use oncelog_broker::net::{NetLimits, Network, Security};
 use oncelog_config::{Config, ListenerName};
 use oncelog_http::admin::Ops;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::fencing::ConnectedClients;
-use oncelog_runtime::rounds::Rounds;
+use oncelog_runtime::events::fencing::ConnectedClients;
+use oncelog_runtime::scheduler::rounds::Rounds;
 
 use super::StartError;
 use super::http_ports::{self, HttpTls};

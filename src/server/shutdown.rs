@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use oncelog_runtime::messages::CoordinatorMessage;
-use oncelog_runtime::retention::SweepMessage;
+use oncelog_runtime::waiting::sleeper::SweepMessage;
 
 use super::leader::Leader;
 use super::{Running, StartError, Threads};
@@ -36,7 +36,7 @@ impl Running {
         let handing_over = self.leader.take_if(|leader| leader.has_followers());
         handing_over.iter().for_each(|leader| leader.leadership.membership.begin_resigning());
         // Release waiting Fetch, JoinGroup and EndTxn requests first, or their connections would not finish.
-        self.broker.begin_shutdown();
+        self.broker.reader().begin_shutdown();
         self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
         if let Some(leader) = handing_over {
             self.hand_over(leader).await;

@@ -47,18 +47,18 @@ use oncelog_http::console;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::{Broker, Identity};
 use oncelog_runtime::cluster::Leadership;
-use oncelog_runtime::coordinator::inbox::Inbox;
-use oncelog_runtime::coordinator::{Coordinator, CoordinatorSettings};
-use oncelog_runtime::courier;
+use oncelog_runtime::dead_letters;
+use oncelog_runtime::events::history::History;
 use oncelog_runtime::events::{Events, TxnTracer};
-use oncelog_runtime::faults::Faults;
-use oncelog_runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use oncelog_runtime::history::History;
-use oncelog_runtime::partition::{CHECKPOINT_BYTES, PartitionSettings, checkpoint_bytes_within};
-use oncelog_runtime::partitions::Partitions;
+use oncelog_runtime::owners::coordinator::{Coordinator, CoordinatorSettings};
+use oncelog_runtime::owners::faults::Faults;
+use oncelog_runtime::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
+use oncelog_runtime::owners::partition::{CHECKPOINT_BYTES, PartitionSettings, checkpoint_bytes_within};
 use oncelog_runtime::recovery::PartitionRecovery;
-use oncelog_runtime::rounds::Rounds;
-use oncelog_runtime::router::{OnBroken, Router, RouterParts};
+use oncelog_runtime::scheduler::inbox::Inbox;
+use oncelog_runtime::scheduler::partitions::Partitions;
+use oncelog_runtime::scheduler::rounds::Rounds;
+use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
@@ -163,9 +163,12 @@ pub(super) async fn open(
         (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir)?, None)
     };
     let on_broken = if let Some(leader) = &leader { leader.rescuing_before(on_broken) } else { on_broken };
-    let (threads, broker) = start_owners(&config, clock, recovered, (Arc::clone(&shared.rounds), on_broken))?;
-    leader.iter_mut().try_for_each(|leader| leader.serve(broker.router()))?;
-    let mut broker = broker.with_leadership(leader.as_ref().map(|leader| Arc::clone(&leader.leadership)));
+    let leadership = leader.as_ref().map(|leader| Arc::clone(&leader.leadership));
+    let (threads, mut broker) =
+        start_owners(&config, clock, recovered, Arc::clone(&shared.rounds), leadership, on_broken)?;
+    if let Some(leader) = &mut leader {
+        leader.serve(broker.router())?;
+    }
     broker.set_property("listeners", sockets::as_property(&listening));
     broker.set_property("advertised.listeners", sockets::as_property(&sockets::advertised(&config, &listening)));
     let broker = Arc::new(broker);
@@ -212,7 +215,7 @@ fn accept(
         }
     };
     serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));
-    serving.spawn(|stopping| courier::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
+    serving.spawn(|stopping| dead_letters::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
     serving.spawn(|stopping| admin::open_queued_partitions(ops, stopping));
     Ok(serving)
 }
@@ -515,7 +518,9 @@ fn start_owners(
     config: &Config,
     clock: Clock,
     recovered: Recovered,
-    (rounds, on_broken): (Arc<Rounds>, OnBroken),
+    rounds: Arc<Rounds>,
+    leadership: Option<Arc<Leadership>>,
+    on_broken: OnBroken,
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
     let (connected, defaults) = (events.connected(), sources.defaults.clone());
@@ -537,8 +542,8 @@ fn start_owners(
     threads.spawn_space_monitor(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
     let identity = Identity { cluster_id, node_id: config.cluster.node_id, incarnation };
-    let broker = Broker::new(router, clock, identity, defaults, config);
-    Ok((threads, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
+    let broker = Broker::new(router, leadership, clock, identity, defaults, config);
+    Ok((threads, broker.with_faults(faults).with_connected(connected)))
 }
 
 fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {

@@ -5,22 +5,24 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use oncelog_runtime::scheduler::journal_writer;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_runtime::compaction::cleaner::Cleaner;
-use oncelog_runtime::coordinator::Coordinator;
-use oncelog_runtime::damage::watcher::DamageWatcher;
-use oncelog_runtime::disk_space::SpaceMonitor;
+use oncelog_runtime::background::compaction::cleaner::Cleaner;
+use oncelog_runtime::background::damage_watcher::DamageWatcher;
+use oncelog_runtime::background::disk_space::SpaceMonitor;
+use oncelog_runtime::background::retention::{self};
+use oncelog_runtime::background::scrubber::Scrubber;
 use oncelog_runtime::messages::CoordinatorMessage;
-use oncelog_runtime::partitions::Pool;
-use oncelog_runtime::retention::{self, SweepMessage};
-use oncelog_runtime::rounds;
-use oncelog_runtime::router::Router;
-use oncelog_runtime::scrubber::Scrubber;
-use oncelog_runtime::sleeper::Sleeper;
+use oncelog_runtime::owners::coordinator::Coordinator;
+use oncelog_runtime::scheduler::partitions::Pool;
+use oncelog_runtime::scheduler::rounds;
+use oncelog_runtime::scheduler::router::Router;
+use oncelog_runtime::waiting::sleeper::Sleeper;
+use oncelog_runtime::waiting::sleeper::SweepMessage;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::space::Space;
@@ -50,13 +52,14 @@ impl Threads {
             let (router, store) = (Arc::clone(router), Arc::clone(&store));
             thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
         };
-        let spawn = |name, run: fn(&Router) -> Result<(), StoreError>| {
+        let spawn = |name, run: fn(&Router, &Clock) -> Result<(), StoreError>| {
             let router = Arc::clone(router);
-            thread(name, move || run(&router).unwrap_or_else(|error| router.broken(&error)))
+            let clock = clock.clone();
+            thread(name, move || run(&router, &clock).unwrap_or_else(|error| router.broken(&error)))
         };
         let journal = [
-            spawn("journal", |router| router.partitions.commits().run_writer(router))?,
-            spawn("settle", |router| router.partitions.commits().run_settler())?,
+            spawn("journal", journal_writer::run)?,
+            spawn("settle", |router, _| router.partitions.commits().run_settler())?,
         ];
         let affordable = usize::try_from(config.memory.limit_bytes / BYTES_PER_THREAD).ok().filter(|count| *count > 0);
         let threads = affordable.map_or(PARTITION_THREADS, |count| count.clamp(4, PARTITION_THREADS));

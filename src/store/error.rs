@@ -23,6 +23,13 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// The cause, without the words that name its kind.
+    pub fn why(&self) -> &str {
+        match self {
+            Self::Full(why) | Self::Busy(why) | Self::Damaged(why) | Self::Broken(why) => why,
+        }
+    }
+
     /// Classifies a failed write or metadata operation. A lack of resources is `Full` or `Busy`, and the rest is
     /// `Broken`.
     pub fn from_write(what: &str, error: &io::Error) -> Self {

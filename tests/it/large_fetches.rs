@@ -74,7 +74,7 @@ fn evict(broker: &TestBroker) {
 }
 
 fn held(broker: &TestBroker) -> usize {
-    broker.config().memory.answer_bytes - broker.running().broker.reads().free_bytes()
+    broker.config().memory.answer_bytes - broker.running().broker.reader().reads().free_bytes()
 }
 
 fn await_held(broker: &TestBroker, bytes: usize) {
@@ -352,16 +352,21 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 
 #[test]
 fn beyond_256_transfers_records_are_copied() {
-    use oncelog_runtime::log_reads::{ReadRange, Selected};
+    use oncelog_runtime::reading::log_reads::{ReadRange, Selected};
 
     let (test, _faults) = with_faults();
     let size = fill(&mut test.connect(), 1);
     let broker = &test.running().broker;
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let readable = broker.readable(broker.catalog().part_id("t", 0).unwrap()).await.unwrap();
+        let readable = broker.reader().readable(broker.catalog().part_id("t", 0).unwrap()).await.unwrap();
         let span = ReadRange { from: 0, limit: 1, max_bytes: size, at_least_one: true, reserved_bytes: size };
-        let select =
-            async || broker.select(&readable, span, &mut broker.reads().reserve_exact(size).await).await.unwrap();
+        let select = async || {
+            broker
+                .reader()
+                .select(&readable, span, &mut broker.reader().reads().reserve_exact(size).await)
+                .await
+                .unwrap()
+        };
         let mut all = Vec::new();
         for _ in 0..257 {
             all.push(select().await);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use oncelog_clock::Clock;
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 
 use crate::broker::TestBroker;
 use crate::raw::Client;

@@ -91,7 +91,7 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 fn check_enabled(ctx: &Ctx) -> Result<(), EntryError> {
     let off = || (Refusal::SecurityDisabled, "No Authorizer is configured on the broker".into());
-    if ctx.broker.authorizes() { Ok(()) } else { Err(off()) }
+    if ctx.broker.reader().authorizes() { Ok(()) } else { Err(off()) }
 }
 
 pub(super) fn check_size(changes: usize) -> Result<(), EntryError> {

@@ -79,7 +79,8 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
                 .and_then(|bytes| otlp::read(&bytes, |_| data_points += 1).map(|()| (bytes, data_points))),
         )
     };
-    let (payload, data_points) = ctx.broker.codec_pool().work(read).await.unwrap_or(Err(Refusal::InvalidRecord))?;
+    let (payload, data_points) =
+        ctx.broker.reader().codec_pool().work(read).await.unwrap_or(Err(Refusal::InvalidRecord))?;
     ctx.broker.client_reports().insert(Report {
         client: ClientInstance { client_id: client.client_id.chars().take(CLIENT_ID_CHARS).collect(), ..client },
         principal: principal.clone(),

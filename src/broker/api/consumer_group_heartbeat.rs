@@ -29,7 +29,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if call.version == 0 && heartbeat.epoch == 0 && heartbeat.member.is_empty() {
         heartbeat.member = ctx.broker.new_member_id("consumer");
     }
-    let permissions = || ctx.broker.permissions(call.peer.principal(), call.peer.address.ip());
+    let permissions = || ctx.broker.reader().permissions(call.peer.principal(), call.peer.address.ip());
     match ctx.broker.consumer_heartbeat(group, heartbeat, permissions).await {
         Ok(reply) => call.encode(&to_response(reply)),
         Err(error) => refuse(ctx, call, error.refusal, error.message),

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use oncelog_metrics::Metrics;
+use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 
 use oncelog_config::{Config, ListenerName};
@@ -14,7 +16,7 @@ use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::{Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::log_reads::Reserved;
+use oncelog_runtime::reading::log_reads::Reserved;
 use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
 use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use oncelog_wire::{Api, codes};
@@ -48,11 +50,25 @@ pub struct Ctx {
     pub advertised: Vec<(ListenerName, String, u16)>,
 }
 
+/// What Fetch needs of it, which a follower has too.
+pub(super) struct FetchCtx<'a> {
+    pub(super) reader: &'a FetchReader,
+    pub(super) config: &'a Config,
+}
+
 impl Ctx {
-    /// Holds back an answer that a deposed leader could get wrong; see [`Broker::confirm_lead`].
-    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, Close> {
-        if self.broker.confirm_lead().await { Ok(answer) } else { Err(Close("the broker is stopping".to_owned())) }
+    pub(super) fn for_fetch(&self) -> FetchCtx<'_> {
+        FetchCtx { reader: self.broker.reader(), config: &self.config }
     }
+
+    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, Close> {
+        as_leader(self.broker.reader(), answer).await
+    }
+}
+
+/// Holds back an answer that a deposed leader could get wrong; see [`FetchReader::confirm_lead`].
+pub(super) async fn as_leader<T>(reader: &FetchReader, answer: T) -> Result<T, Close> {
+    if reader.confirm_lead().await { Ok(answer) } else { Err(Close("the broker is stopping".to_owned())) }
 }
 
 /// One request that is being handled.
@@ -116,8 +132,8 @@ impl Call {
     }
 
     /// From now on, this client's commits are those of a consumer.
-    pub(super) fn count_as_consumer(&self, ctx: &Ctx) {
-        let add = || ctx.broker.consumers().add(self.peer.address.ip(), self.client_id.as_deref());
+    pub(super) fn count_as_consumer(&self, reader: &FetchReader) {
+        let add = || reader.consumers().add(self.peer.address.ip(), self.client_id.as_deref());
         self.peer.state.consumer.get_or_init(add);
     }
 
@@ -134,18 +150,18 @@ impl Call {
         self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting(wait))
     }
 
-    /// Reserves a [fair share](oncelog_runtime::log_reads::Reads::fair_share) of `wanted` bytes for records.
-    pub(super) async fn reserve_records(&self, ctx: &Ctx, wanted: usize) -> Reserved {
-        self.reserve_batch(ctx, ctx.broker.reads().fair_share(wanted)).await
+    /// Reserves a [fair share](oncelog_runtime::reading::log_reads::Reads::fair_share) of `wanted` bytes for records.
+    pub(super) async fn reserve_records(&self, reader: &FetchReader, wanted: usize) -> Reserved {
+        self.reserve_batch(reader, reader.reads().fair_share(wanted)).await
     }
 
     /// Reserves exactly `bytes` for records, and gives back the budgets first if that takes a wait.
-    pub(super) async fn reserve_batch(&self, ctx: &Ctx, bytes: usize) -> Reserved {
-        if let Some(reserved) = ctx.broker.reads().try_reserve_exact(bytes) {
+    pub(super) async fn reserve_batch(&self, reader: &FetchReader, bytes: usize) -> Reserved {
+        if let Some(reserved) = reader.reads().try_reserve_exact(bytes) {
             return reserved;
         }
         self.begin_waiting(Wait::Memory);
-        ctx.broker.reads().reserve_exact(bytes).await
+        reader.reads().reserve_exact(bytes).await
     }
 
     /// Awaits a group's reply, which a rebalance may delay for minutes. The request gives up its frame at once, and its
@@ -230,21 +246,25 @@ impl Ctx {
 
 /// Maps the refusals of one response to error codes. Metrics count each kind of refusal once per response.
 pub(super) struct Codes<'a> {
-    ctx: &'a Ctx,
+    metrics: &'a Metrics,
     call: &'a Call,
     counted: SortedSet<Refusal>,
 }
 
 impl<'a> Codes<'a> {
     pub(super) fn new(ctx: &'a Ctx, call: &'a Call) -> Self {
-        Self { ctx, call, counted: SortedSet::new() }
+        Self::counted_in(ctx.broker.metrics(), call)
+    }
+
+    pub(super) fn counted_in(metrics: &'a Metrics, call: &'a Call) -> Self {
+        Self { metrics, call, counted: SortedSet::new() }
     }
 
     /// Returns the error code, or 0 for `None`.
     pub(super) fn of(&mut self, refusal: Option<Refusal>) -> i16 {
         let Some(refusal) = refusal else { return codes::NONE };
         if self.counted.insert(refusal) {
-            self.ctx.broker.metrics().request_refused(self.call.api.key(), refusal);
+            self.metrics.request_refused(self.call.api.key(), refusal);
             self.call.trace(TraceFact::Refused(refusal));
         }
         self.call.code(refusal)

@@ -311,14 +311,14 @@ async fn limits_and_long_polls() {
         let response = bench.fetch(12, &request).await;
         assert_eq!([offsets(&response[0]).len(), offsets(&response[1]).len()], expected, "{rule}");
     }
-    let free = bench.running.broker.reads().free_bytes();
+    let free = bench.running.broker.reader().reads().free_bytes();
     // The reader waits for four batches, and the fourth arrives during the wait.
     let waiting = fetch(&[(0, 0)]).with_min_bytes(4 * size).with_max_wait_ms(600_000);
     let (response, _) = tokio::join!(bench.fetch(12, &waiting), bench.store(0, batch(1)));
     assert_eq!(offsets(&response[0]), [0, 1, 2, 3], "T-516");
     let response = bench.fetch(12, &fetch(&[(0, 4)]).with_max_wait_ms(1)).await;
     assert_eq!((offsets(&response[0]), response[0].error_code), (vec![], 0), "T-512");
-    assert_eq!(bench.running.broker.reads().free_bytes(), free, "memory comes back with the bytes");
+    assert_eq!(bench.running.broker.reader().reads().free_bytes(), free, "memory comes back with the bytes");
     bench.running.stop().await.unwrap();
 }
 

@@ -7,7 +7,7 @@ use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, Topi
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, is_internal};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
-use oncelog_runtime::futures::join_all;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 

@@ -84,9 +84,8 @@ fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &DeleteTarget) -> Res
 }
 
 /// Whether every topic of the request may be deleted.
-pub(super) fn authorize_all(ctx: &Ctx, rights: Rights<'_>, request: DeleteTopicsRequest) -> Verdict {
-    let catalog = ctx.broker.catalog();
-    named(request).iter().try_for_each(|named| authorize(rights, &catalog, named).map_err(|(refusal, _)| refusal))
+pub(super) fn authorize_all(catalog: &Catalog, rights: Rights<'_>, request: DeleteTopicsRequest) -> Verdict {
+    named(request).iter().try_for_each(|named| authorize(rights, catalog, named).map_err(|(refusal, _)| refusal))
 }
 
 type Deleted = Result<(TopicId, TopicName), Refusal>;

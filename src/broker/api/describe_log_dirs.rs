@@ -9,7 +9,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::{PartitionId, SortedMap, SortedSet};
-use oncelog_runtime::disk_use::DiskUse;
+use oncelog_runtime::broker::disk_use::DiskUse;
 
 use super::convert::{by_topic, topic};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};

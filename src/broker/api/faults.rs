@@ -8,7 +8,7 @@ use kafka_protocol::protocol::Decodable;
 
 use super::produce::report_all;
 pub use super::refused::can_be_refused as can_inject_error;
-use oncelog_runtime::faults::{Faults, RequestPattern};
+use oncelog_runtime::owners::faults::{Faults, RequestPattern};
 use oncelog_wire::Api;
 
 use super::refused::refused;

@@ -16,12 +16,12 @@ use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
 use oncelog_engine::fetch::{FetchPosition, Isolation};
 use oncelog_engine::{PartitionId, Refusal, TopicKey};
-use oncelog_runtime::fetch_sessions::FetchSession;
-use oncelog_runtime::futures::first;
+use oncelog_runtime::reading::fetch_sessions::FetchSession;
+use oncelog_runtime::waiting::futures::first;
 use oncelog_wire::codes::NONE;
 use oncelog_wire::fetch_response::{Partition, Payload, Writer};
 
-use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, Codes, FetchCtx, HandlerResult, as_leader};
 use super::rights::{Rights, Verdict};
 use super::service::{Handled, Piece};
 use super::throttle::FetchQuota;
@@ -32,15 +32,15 @@ use read::{FetchData, count, read};
 /// A response that is empty only because its records are not downloaded yet waits this long, so that its client does not spin.
 pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
+pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let request: FetchRequest = call.decode()?;
-    call.count_as_consumer(ctx);
-    let mut codes = Codes::new(ctx, call);
+    call.count_as_consumer(ctx.reader);
+    let mut codes = Codes::counted_in(ctx.reader.metrics(), call);
     let mut session = match session(ctx, call, &request) {
         Ok(session) => session,
         Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
     };
-    let rights = call.rights(ctx);
+    let rights = call.rights_in(ctx.reader);
     let (limits, isolation) = (
         FetchLimits::of(&request, ctx.config.net.max_fetch_bytes),
         authorize_follower(rights, &request).and(isolation(&request)),
@@ -53,7 +53,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     }
     let nodes = replicas::nodes_for(ctx, call, &request.rack_id);
     drop(request);
-    let quota = FetchQuota::of(ctx, call);
+    let quota = FetchQuota::of(ctx.reader, call);
     if let Some(throttle_ms) = quota.held_back() {
         return held_back(call, session, throttle_ms);
     }
@@ -66,7 +66,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         }
     };
     if found.iter().any(|entry| !matches!(entry.served, FetchData::Records { .. })) {
-        ctx.as_leader(()).await?;
+        as_leader(ctx.reader, ()).await?;
     }
     let throttle_ms = quota.served(|| found.iter().map(|entry| entry.served.bytes()).sum());
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
@@ -89,14 +89,14 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Takes the request's session. One that the request continues with the other kind of topic keys is closed (F-708).
-fn session<'a>(ctx: &'a Ctx, call: &'a Call, request: &FetchRequest) -> Result<FetchSession<'a>, Refusal> {
-    let session = ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch)?;
+fn session<'a>(ctx: &'a FetchCtx<'a>, call: &'a Call, request: &FetchRequest) -> Result<FetchSession<'a>, Refusal> {
+    let session = ctx.reader.fetch_session(call.peer.principal(), request.session_id, request.session_epoch)?;
     session.session().map_or(Ok(()), |cached| cached.check_keys(call.api.names_topics_by_id(call.version)))?;
     Ok(session)
 }
 
-fn trace_partitions(ctx: &Ctx, call: &Call, named: &[PartitionFetch]) {
-    let catalog = ctx.broker.catalog();
+fn trace_partitions(ctx: &FetchCtx<'_>, call: &Call, named: &[PartitionFetch]) {
+    let catalog = ctx.reader.catalog();
     call.trace_partitions(named.iter().map(|one| (Named::from(&one.topic).name(&catalog), one.index)));
 }
 
@@ -190,14 +190,14 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 
 /// Waits for `min_bytes`, `max_wait` or shutdown, whichever comes first, and then reads (F-727, T-516).
 async fn fetch(
-    ctx: &Ctx,
+    ctx: &FetchCtx<'_>,
     call: &Call,
     (requested, mut nodes): (&[&PartitionFetch], &[i32]),
     isolation: Isolation,
     limits: &FetchLimits,
 ) -> Vec<FetchEntry> {
-    let mut targets = open::open(ctx, call.rights(ctx), requested, limits.max_wait).await;
-    if ctx.broker.followed().is_some() {
+    let mut targets = open::open(ctx, call.rights_in(ctx.reader), requested, limits.max_wait).await;
+    if ctx.reader.followed().is_some() {
         Box::pin(replicas::catch_up(&mut targets)).await;
     }
     let mut deadline = pin!(deadline(ctx, limits.max_wait));
@@ -214,7 +214,7 @@ async fn fetch(
             if awaits_download && served.iter().all(|served| served.bytes() == 0) {
                 sleep(limits.max_wait.min(DOWNLOAD_PAUSE)).await;
             }
-            let catalog = ctx.broker.catalog();
+            let catalog = ctx.reader.catalog();
             requested
                 .iter()
                 .zip(&served)
@@ -224,7 +224,7 @@ async fn fetch(
                 .zip(
                     served
                         .into_iter()
-                        .map(|it| if ctx.broker.followed().is_some() { replicas::on_follower(it) } else { it }),
+                        .map(|it| if ctx.reader.followed().is_some() { replicas::on_follower(it) } else { it }),
                 )
                 .map(|(target, served)| FetchEntry { part: target.part(), served })
                 .collect();
@@ -233,14 +233,20 @@ async fn fetch(
     }
 }
 
-fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, served: &FetchData, isolation: Isolation) {
+fn record_metrics(
+    ctx: &FetchCtx<'_>,
+    catalog: &Catalog,
+    requested: &PartitionFetch,
+    served: &FetchData,
+    isolation: Isolation,
+) {
     let FetchData::Records { bounds, aborted, records } = served else { return };
-    let metrics = ctx.broker.metrics();
+    let metrics = ctx.reader.metrics();
     if records.size() > 0 {
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
         }
-        ctx.broker.followed().into_iter().for_each(|logs| logs.count_served(records.size() as u64));
+        ctx.reader.followed().into_iter().for_each(|logs| logs.count_served(records.size() as u64));
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.high_watermark
@@ -253,7 +259,7 @@ fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, serv
 /// Whether `min_bytes` are available to this reader. Any record satisfies a minimum of one byte. A larger minimum
 /// requires reading the batches, and each is counted only once per request.
 async fn enough(
-    ctx: &Ctx,
+    ctx: &FetchCtx<'_>,
     call: &Call,
     targets: &mut [FetchTarget],
     states: &[TargetState],
@@ -266,10 +272,10 @@ async fn enough(
 }
 
 /// Resolves after `max_wait` or at shutdown.
-async fn deadline(ctx: &Ctx, max_wait: Duration) {
+async fn deadline(ctx: &FetchCtx<'_>, max_wait: Duration) {
     tokio::select! {
         () = sleep(max_wait) => {}
-        () = ctx.broker.stopping() => {}
+        () = ctx.reader.stopping() => {}
     }
 }
 

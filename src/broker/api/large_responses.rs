@@ -4,8 +4,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::Encodable;
 
 use oncelog_engine::Refusal;
-use oncelog_runtime::log_reads::Reserved;
-use oncelog_runtime::response_memory::Lane;
+use oncelog_runtime::broker::response_memory::Lane;
+use oncelog_runtime::reading::log_reads::Reserved;
 use oncelog_wire::Api;
 
 use super::ctx::{Call, Close, Ctx, HandlerResult, unencodable};

@@ -7,9 +7,9 @@ use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use oncelog_engine::access::Operation;
 use oncelog_engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet};
-use oncelog_runtime::futures::join_all;
-use oncelog_runtime::log_reads::TimestampMatch;
-use oncelog_runtime::readable::{Readable, bounds, whole_bounds};
+use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
+use oncelog_runtime::reading::log_reads::TimestampMatch;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 
@@ -123,7 +123,7 @@ impl OffsetTarget<'_> {
 
     async fn try_find(&self, query: OffsetQuery) -> Result<ListedOffset, Refusal> {
         let broker = &self.ctx.broker;
-        let readable = broker.readable(self.part).await?;
+        let readable = broker.reader().readable(self.part).await?;
         check_leader_epoch(self.leader_epoch, readable.leader_epoch())?;
         let view = &readable.published;
         let bounds = match query {
@@ -137,16 +137,18 @@ impl OffsetTarget<'_> {
             }
             OffsetQuery::Earliest => {
                 let epoch = if bounds.log_start < bounds.high_watermark {
-                    broker.epoch_at(&readable, bounds.log_start).await?
+                    broker.reader().epoch_at(&readable, bounds.log_start).await?
                 } else {
                     Some(latest_epoch(&readable, &bounds))
                 };
                 Ok(ListedOffset { offset: bounds.log_start, timestamp: -1, leader_epoch: epoch.unwrap_or(-1) })
             }
             OffsetQuery::LatestTiered => Ok(ListedOffset::from(None)),
-            OffsetQuery::MaxTimestamp => broker.find_latest_time(&readable, within).await.map(ListedOffset::from),
+            OffsetQuery::MaxTimestamp => {
+                broker.reader().find_latest_time(&readable, within).await.map(ListedOffset::from)
+            }
             OffsetQuery::AtOrAfter(timestamp) => {
-                let found = broker.find_time(&readable, timestamp, within).await?;
+                let found = broker.reader().find_time(&readable, timestamp, within).await?;
                 if found.is_none() {
                     // In a damaged partition, the record could be in the unreadable part.
                     whole_bounds(view)?;

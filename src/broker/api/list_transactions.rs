@@ -65,7 +65,7 @@ async fn matching(ctx: &Ctx, pattern: Regex, listed: Vec<TxnDescription>) -> Res
         }
         let pattern = Arc::clone(&pattern);
         let work = move |_| Some(Vec::from_iter(some.iter().filter(|one| pattern.is_match(one.id.as_str())).cloned()));
-        found.extend(ctx.broker.codec_pool().work(work).await.ok_or(Refusal::CoordinatorNotAvailable)?);
+        found.extend(ctx.broker.reader().codec_pool().work(work).await.ok_or(Refusal::CoordinatorNotAvailable)?);
     }
     Ok(found)
 }

@@ -38,6 +38,7 @@ pub mod faults;
 mod features;
 mod fetch;
 mod find_coordinator;
+mod follower_fetch;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
@@ -82,11 +83,12 @@ use std::sync::Arc;
 pub use api_versions::offer;
 pub use ctx::{Call, Ctx};
 use ctx::{Close, HandlerResult};
+pub use follower_fetch::FollowerFetch;
 use service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use traces::Traces;
 
 use oncelog_runtime::cluster::Leadership;
-use oncelog_runtime::rounds::Rounds;
+use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_wire::Api;
 
 /// Serves every API that the version table lists.
@@ -137,7 +139,7 @@ impl Service for Handlers {
     }
 
     fn has_memory_waiters(&self) -> bool {
-        self.ctx.broker.reads().waiting() > 0 || self.ctx.broker.responses().has_waiters()
+        self.ctx.broker.reader().reads().waiting() > 0 || self.ctx.broker.responses().has_waiters()
     }
 
     fn catalog_entries(&self) -> usize {
@@ -200,7 +202,7 @@ async fn respond(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandlerResult 
 async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
     match call.api {
         Api::Produce => produce::handle(ctx, call).await,
-        Api::Fetch => fetch::handle(ctx, call).await,
+        Api::Fetch => fetch::handle(&ctx.for_fetch(), call).await,
         Api::ListOffsets => ctx.as_leader(list_offsets::handle(ctx, call).await?).await,
         Api::OffsetForLeaderEpoch => ctx.as_leader(offset_for_leader_epoch::handle(ctx, call).await?).await,
         Api::Metadata => metadata::handle(ctx, call).await,

@@ -42,10 +42,10 @@ fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Autho
     if request.generation_id_or_member_epoch >= 0 {
         return None;
     }
-    let is_consumer = ctx.broker.consumers().contains(call.peer.address.ip(), call.client_id.as_deref());
+    let is_consumer = ctx.broker.reader().consumers().contains(call.peer.address.ip(), call.client_id.as_deref());
     if is_consumer {
         // Its idle connection for Fetch is closed after a while, if it reads from a follower.
-        call.count_as_consumer(ctx);
+        call.count_as_consumer(ctx.broker.reader());
     }
     Some(Author { is_consumer, ..call.author() })
 }

@@ -2,6 +2,7 @@
 
 mod response;
 
+use super::rights::Rights;
 use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
@@ -80,10 +81,14 @@ pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
 }
 
 /// Whether every group and topic that the request names may be described (T-914).
-pub(super) fn authorize_all(ctx: &Ctx, call: &Call, request: OffsetFetchRequest) -> Verdict {
-    let (rights, catalog) = (call.rights(ctx), ctx.broker.catalog());
+pub(super) fn authorize_all(
+    catalog: &Catalog,
+    rights: Rights<'_>,
+    call: &Call,
+    request: OffsetFetchRequest,
+) -> Verdict {
     let authorize =
-        |topic: &Topic<i32>| Named::of_offsets(call, &topic.name).authorize(&catalog, rights, Operation::Describe);
+        |topic: &Topic<i32>| Named::of_offsets(call, &topic.name).authorize(catalog, rights, Operation::Describe);
     queries(call.version, request).iter().try_for_each(|query| {
         rights.group(Operation::Describe, &query.group)?;
         query.topics.iter().flatten().try_for_each(authorize)

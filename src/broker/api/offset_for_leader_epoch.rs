@@ -7,8 +7,8 @@ use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpoch
 use oncelog_engine::access::Operation;
 use oncelog_engine::fetch::check_leader_epoch;
 use oncelog_engine::{Offset, PartitionId, Refusal};
-use oncelog_runtime::futures::join_all;
-use oncelog_runtime::readable::whole_bounds;
+use oncelog_runtime::owners::partition::readable::whole_bounds;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
@@ -46,7 +46,7 @@ async fn end(
     part: Result<Option<PartitionId>, Refusal>,
     requested: &OffsetForLeaderPartition,
 ) -> Result<(i32, Offset), Refusal> {
-    let readable = ctx.broker.readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
+    let readable = ctx.broker.reader().readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
     let current = readable.leader_epoch();
     check_leader_epoch(requested.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;

@@ -10,7 +10,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{OnceLock, Weak};
 
-use oncelog_runtime::futures::noting_wait;
+use oncelog_runtime::waiting::futures::noting_wait;
 
 /// The socket of a connection.
 pub trait Hangup: Send + Sync {

@@ -329,7 +329,7 @@ async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec
     let mut all = Vec::with_capacity(validated.len());
     let is_recompressed =
         |validated: &&Validated| matches!(validated, Validated::Unfinished(input) if input.needs_recompression());
-    let mut memory = ctx.broker.codec_pool().budget(validated.iter().filter(is_recompressed).count());
+    let mut memory = ctx.broker.reader().codec_pool().budget(validated.iter().filter(is_recompressed).count());
     for one in validated {
         all.push(match one {
             Validated::Unfinished(input) if input.needs_recompression() && memory.is_used_up() => {
@@ -337,7 +337,7 @@ async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec
             }
             Validated::Unfinished(input) => {
                 let long = input.clone();
-                let verdict = ctx.broker.codec_pool().work(move |mut budget| long.validate(&mut budget)).await;
+                let verdict = ctx.broker.reader().codec_pool().work(move |mut budget| long.validate(&mut budget)).await;
                 let mut verdict = verdict.unwrap_or_else(|| Err(Rejection::over_budget()));
                 if input.needs_recompression()
                     && let Ok(batch) = &mut verdict

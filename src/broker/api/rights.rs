@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use oncelog_engine::Refusal;
 use oncelog_engine::access::{CLUSTER, Operation, Permissions, ResourceType, WILDCARD};
 use oncelog_engine::catalog::ResourceKind;
-use oncelog_runtime::denials::Denial;
+use oncelog_runtime::reading::FetchReader;
+use oncelog_runtime::reading::denials::Denial;
 
 use super::ctx::{Call, Close, Codes, Ctx};
 use super::service::Handled;
@@ -38,17 +39,21 @@ pub(super) struct RightsCache {
 /// filtering, and are silent (S-931).
 #[derive(Clone, Copy)]
 pub(super) struct Rights<'a> {
-    ctx: &'a Ctx,
+    reader: &'a FetchReader,
     call: &'a Call,
     permissions: &'a Permissions,
 }
 
 impl Call {
     pub(super) fn rights<'a>(&'a self, ctx: &'a Ctx) -> Rights<'a> {
+        self.rights_in(ctx.broker.reader())
+    }
+
+    pub(super) fn rights_in<'a>(&'a self, reader: &'a FetchReader) -> Rights<'a> {
         static ALL: Permissions = Permissions::unrestricted();
-        let current = || ctx.broker.permissions(self.peer.principal(), self.peer.address.ip());
-        let permissions = if ctx.broker.authorizes() { self.checked.permissions.get_or_init(current) } else { &ALL };
-        Rights { ctx, call: self, permissions }
+        let current = || reader.permissions(self.peer.principal(), self.peer.address.ip());
+        let permissions = if reader.authorizes() { self.checked.permissions.get_or_init(current) } else { &ALL };
+        Rights { reader, call: self, permissions }
     }
 }
 
@@ -143,10 +148,10 @@ impl Rights<'_> {
 
     /// Logs and counts the denial, and returns its refusal.
     fn deny(self, operation: Operation, resource_type: ResourceType, name: &str) -> Refusal {
-        let Self { ctx, call, .. } = self;
+        let Self { reader, call, .. } = self;
         if !call.checked.denial_logged.swap(true, Ordering::Relaxed) {
             let (principal, address, api) = (call.peer.principal(), call.peer.address, call.api.name());
-            ctx.broker.record_denial(&Denial { principal, address, api, operation, resource_type, name });
+            reader.record_denial(&Denial { principal, address, api, operation, resource_type, name });
         }
         match resource_type {
             ResourceType::Topic => Refusal::TopicAuthorizationFailed,

@@ -5,10 +5,10 @@ use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Principal;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_runtime::audit::ConsumerGuard;
+use oncelog_runtime::broker::share_groups::SessionsGuard;
 use oncelog_runtime::cluster::Login;
-use oncelog_runtime::log_reads::Transfer;
-use oncelog_runtime::rounds::{Rounds, Seat};
-use oncelog_runtime::share_groups::SessionsGuard;
+use oncelog_runtime::reading::log_reads::Transfer;
+use oncelog_runtime::scheduler::rounds::{Rounds, Seat};
 use oncelog_wire::Api;
 use oncelog_wire::fetch_response::Payload;
 

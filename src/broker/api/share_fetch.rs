@@ -52,7 +52,7 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
     }
     let (lock_duration_ms, mut throttle_ms) = (view.settings.lock_duration_ms, 0);
     if epoch != SessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
-        let quota = FetchQuota::of(ctx, call);
+        let quota = FetchQuota::of(ctx.broker.reader(), call);
         throttle_ms = quota.held_back().unwrap_or(0);
         if throttle_ms == 0 {
             // A client must hear of a failed partition without delay.

@@ -17,7 +17,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::share_groups::ShareProgress;
 use oncelog_engine::{PartitionId, Refusal, SortedMap, SortedSet, TopicId};
-use oncelog_runtime::readable::whole_bounds;
+use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_wire::share::{GroupStarts, StartOffset, write_start_offsets};
 
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
@@ -97,7 +97,7 @@ fn started<'a>(
 }
 
 async fn lag(ctx: &Ctx, part: PartitionId, progress: &ShareProgress) -> Result<i64, Refusal> {
-    let bounds = whole_bounds(&ctx.broker.readable(part).await?.published)?;
+    let bounds = whole_bounds(&ctx.broker.reader().readable(part).await?.published)?;
     Ok(progress.lag(bounds.log_start, bounds.high_watermark))
 }
 

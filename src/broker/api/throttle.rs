@@ -4,11 +4,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use oncelog_engine::quota::Direction;
-use oncelog_runtime::quotas::Meter;
+use oncelog_runtime::reading::throttling::Meter;
 
 use super::ctx::{Call, Ctx};
 
@@ -35,8 +36,8 @@ impl Mute {
     }
 }
 
-fn meter<'a>(ctx: &'a Ctx, call: &'a Call, direction: Direction) -> Option<Meter<'a>> {
-    ctx.broker.meter(direction, call.peer.principal(), call.client_id.as_deref().unwrap_or_default())
+fn meter<'a>(reader: &'a FetchReader, call: &'a Call, direction: Direction) -> Option<Meter<'a>> {
+    reader.meter(direction, call.peer.principal(), call.client_id.as_deref().unwrap_or_default())
 }
 
 fn charge(call: &Call, meter: &Meter<'_>, bytes: usize) -> i32 {
@@ -48,7 +49,7 @@ fn charge(call: &Call, meter: &Meter<'_>, bytes: usize) -> i32 {
 /// Counts a Produce request and returns its throttle time. Call it before the append, so that the requests that are
 /// pipelined behind this one stay in the socket. The request itself is served in any case (V-162).
 pub(super) fn produce(ctx: &Ctx, call: &Call) -> i32 {
-    meter(ctx, call, Direction::Produce).map_or(0, |meter| charge(call, &meter, call.body().len()))
+    meter(ctx.broker.reader(), call, Direction::Produce).map_or(0, |meter| charge(call, &meter, call.body().len()))
 }
 
 /// The quota of one Fetch request, if its client has one.
@@ -58,8 +59,8 @@ pub(super) struct FetchQuota<'a> {
 }
 
 impl<'a> FetchQuota<'a> {
-    pub(super) fn of(ctx: &'a Ctx, call: &'a Call) -> Self {
-        Self { call, meter: meter(ctx, call, Direction::Fetch) }
+    pub(super) fn of(reader: &'a FetchReader, call: &'a Call) -> Self {
+        Self { call, meter: meter(reader, call, Direction::Fetch) }
     }
 
     /// Returns a throttle time if the request must get no records, because the quota is used up (V-162).

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
-use oncelog_runtime::futures::join_all;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::convert::producer;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};

@@ -14,14 +14,15 @@ use tokio::time::{Instant, timeout, timeout_at};
 use oncelog_config::Config;
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_metrics::{FollowerResult, Metrics};
+use oncelog_runtime::broker::response_memory::{Lane, ResponseMemory};
 use oncelog_runtime::cluster::{Description, Lead, Membership, RESIGNING};
-use oncelog_runtime::response_memory::{Lane, ResponseMemory};
-use oncelog_runtime::rounds::Rounds;
+use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_wire::Api;
 use oncelog_wire::header::{self, RequestHeader};
 
 use super::tunnel::{Dialer, Hello, Reached, Tunnel};
 use crate::api::Call;
+use crate::api::FollowerFetch;
 use crate::api::routing::{self, Route};
 use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
 
@@ -36,7 +37,7 @@ struct Shared {
     metrics: Arc<Metrics>,
     dialer: Arc<Dialer>,
     /// Those of the follower, which get only Fetch.
-    reader: Arc<dyn Service>,
+    fetch: Arc<FollowerFetch>,
     handlers: OnceLock<Arc<dyn Service>>,
     rounds: Arc<Rounds>,
     /// The unused tunnel of each connection, and since when. One in use belongs to its request, and ends with it.
@@ -50,7 +51,7 @@ impl Following {
         metrics: Arc<Metrics>,
         dialer: Arc<Dialer>,
         rounds: Arc<Rounds>,
-        reader: Arc<dyn Service>,
+        fetch: Arc<FollowerFetch>,
     ) -> Self {
         let responses = ResponseMemory::of(config.memory.answer_bytes);
         Self(Arc::new(Shared {
@@ -58,7 +59,7 @@ impl Following {
             metrics,
             dialer,
             rounds,
-            reader,
+            fetch,
             handlers: OnceLock::new(),
             idle: Mutex::default(),
             responses,
@@ -97,7 +98,7 @@ impl Service for Following {
             None if request.api == Api::Produce => self.refuse_produce(peer, request),
             None if self.0.serves_records(peer, &request) => {
                 self.0.metrics.follower_request(FollowerResult::Answered);
-                self.0.reader.call(peer, request)
+                Arc::clone(&self.0.fetch).call(peer, request)
             }
             None => Box::pin(Arc::clone(&self.0).serve(Arc::clone(peer), request)),
         }
@@ -142,12 +143,16 @@ impl Service for Following {
 
     fn has_memory_waiters(&self) -> bool {
         self.0.responses.has_waiters()
-            || self.0.reader.has_memory_waiters()
+            || self.0.fetch.reader.reads().waiting() > 0
             || self.0.handlers.get().is_some_and(|handlers| handlers.has_memory_waiters())
     }
 
     fn catalog_entries(&self) -> usize {
-        self.0.handlers.get().unwrap_or(&self.0.reader).catalog_entries()
+        if let Some(handlers) = self.0.handlers.get() {
+            return handlers.catalog_entries();
+        }
+        let catalog = self.0.fetch.reader.catalog();
+        catalog.len().saturating_add(catalog.partition_count())
     }
 
     fn abort_count(&self) -> u64 {

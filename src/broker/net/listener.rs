@@ -2,7 +2,7 @@
 
 use oncelog_config::ListenerName;
 use oncelog_engine::access::Principal;
-use oncelog_runtime::futures::noting_wait;
+use oncelog_runtime::waiting::futures::noting_wait;
 
 use super::admission::{AddressCounts, AddressPermit, ConnectionRate, LoginSlot, LoginSlots};
 use super::budget::RequestBudget;

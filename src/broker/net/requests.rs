@@ -1,6 +1,6 @@
 //! The reading half of a connection: reads frames, validates them and passes them to the writing half.
 
-use oncelog_runtime::futures::{noting_wait, unless, when_woken, within};
+use oncelog_runtime::waiting::futures::{noting_wait, unless, when_woken, within};
 use oncelog_wire::frame::{self, FrameKind, LENGTH_BYTES};
 use oncelog_wire::skim::{KEPT_BYTES, Skim};
 use oncelog_wire::{Api, Malformed, guard, header, unacked};

@@ -3,8 +3,8 @@
 //! [`write()`] drives the requests in flight, [`Output`] frames their responses, and [`ResponseWriter`] writes the bytes
 //! from memory or from segment files.
 
-use oncelog_runtime::futures::{noting_wait, within};
-use oncelog_runtime::log_reads::ReadAhead;
+use oncelog_runtime::reading::log_reads::ReadAhead;
+use oncelog_runtime::waiting::futures::{noting_wait, within};
 use oncelog_wire::fetch_response::Payload;
 use oncelog_wire::{Api, header};
 

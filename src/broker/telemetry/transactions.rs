@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap, TransactionalId};
+use oncelog_runtime::events::fencing::Fencing;
 use oncelog_runtime::events::{Decision, Event, NamedPartition};
-use oncelog_runtime::fencing::Fencing;
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::export::SpanCounts;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_runtime::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
+use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
 
 use super::Ops;
 use super::routes::{Call, Right, Route, RouteResult, ok, post};

@@ -2,7 +2,7 @@
 
 use oncelog_broker::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
 use oncelog_engine::TransactionalId;
-use oncelog_runtime::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
+use oncelog_runtime::owners::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
 use oncelog_wire::{Api, codes};
 
 use crate::query::Query;

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use oncelog_engine::access::Operation;
 use oncelog_engine::{Now, TransactionalId};
 use oncelog_metrics::FaultKind;
-use oncelog_runtime::declared::planned;
-use oncelog_runtime::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
+use oncelog_runtime::broker::declared::planned;
+use oncelog_runtime::owners::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
 use oncelog_wire::{Api, codes};
 
 use super::fault_request::FaultRequest;

@@ -11,8 +11,8 @@ use oncelog_auth::tls::Acceptor;
 use oncelog_auth::{Passwords, same_secret};
 use oncelog_config::{AdminAuth, ClientAuth, Config, Listener, Tls};
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
-use oncelog_runtime::access::policy_of;
 use oncelog_runtime::broker::Broker;
+use oncelog_runtime::policy::policy_of;
 
 use crate::ApiError;
 use crate::attempts::Attempts;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
 use oncelog_metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
 use oncelog_runtime::messages::CoordinatorGauges;
-use oncelog_runtime::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::{Availability, Published};
 
 use super::Ops;
 
@@ -70,7 +70,7 @@ impl Ops {
         if let Err(error) = metrics.set_damaged_partitions(&damaged.into_iter().filter_map(name).collect::<Vec<_>>()) {
             tracing::warn!(%error, "cannot export the damaged partitions");
         }
-        let (sessions, evicted) = broker.fetch_session_counts();
+        let (sessions, evicted) = broker.reader().fetch_session_counts();
         metrics.set_fetch_sessions(to_u64(sessions), evicted);
     }
 

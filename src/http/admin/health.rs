@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 
 use oncelog_engine::access::Operation;
-use oncelog_runtime::readiness::Readiness;
+use oncelog_runtime::events::readiness::Readiness;
 
 use super::State;
 use super::routes::{Endpoint, Route};

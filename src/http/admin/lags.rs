@@ -13,7 +13,7 @@ use oncelog_engine::coordinator::offsets::VisibleOffset;
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_metrics::{GroupGauges, GroupLag};
-use oncelog_runtime::log_ends::LogEnds;
+use oncelog_runtime::broker::log_ends::LogEnds;
 
 use super::Ops;
 
@@ -63,7 +63,7 @@ pub async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<boo
         for part in batch.iter().copied() {
             let broker = Arc::clone(&ops.broker);
             // A partition that is damaged or lacks disk space reports that itself. The next scrape queues it again.
-            opening.spawn(async move { drop(broker.readable(part).await) });
+            opening.spawn(async move { drop(broker.reader().readable(part).await) });
         }
         opening.join_all().await;
         ops.ends_cache.queued.send_modify(|queued| queued.retain(|part| !batch.contains(part)));

@@ -10,8 +10,8 @@ use oncelog_config::{Config, ListenerName};
 use oncelog_engine::access::Operation;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::history::History;
-use oncelog_runtime::readiness::Readiness;
+use oncelog_runtime::events::history::History;
+use oncelog_runtime::events::readiness::Readiness;
 
 use super::State;
 use super::lags::EndsCache;

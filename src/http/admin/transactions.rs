@@ -8,8 +8,8 @@ use oncelog_engine::coordinator::clients::LastClient;
 use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId, sort_by_key};
 use oncelog_metrics::{FencingReason, OperatorAction};
-use oncelog_runtime::history::PastFencing;
-use oncelog_runtime::partition::published::{OldestOpen, Published};
+use oncelog_runtime::events::history::PastFencing;
+use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
 
 use super::Ops;
 use super::gauges::{held_ms, holds_back};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::{Offset, Outcome, PartitionId, Refusal, sort_by};
-use oncelog_runtime::futures::blocking;
-use oncelog_runtime::history::{InPartition, Timeline};
+use oncelog_runtime::events::history::{InPartition, Timeline};
+use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
@@ -64,13 +64,14 @@ impl Ops {
     }
 
     async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<i64, ApiError> {
-        let (log, broker) = (self.broker.readable(part).await?, Arc::clone(&self.broker));
+        let (log, broker) = (self.broker.reader().readable(part).await?, Arc::clone(&self.broker));
         let absent = || ApiError::unknown("There is no record at this offset.");
         if !(log.published.log_start..log.published.high_watermark).contains(&offset) {
             return Err(absent());
         }
-        let heads =
-            blocking(move || broker.batch_heads(&log, &(offset..offset + 1), 1)).await.map_err(ApiError::internal)?;
+        let heads = blocking(move || broker.reader().batch_heads(&log, &(offset..offset + 1), 1))
+            .await
+            .map_err(ApiError::internal)?;
         match heads?.pop().ok_or_else(absent)?.header {
             header if header.is_control() => {
                 Err(ApiError::unknown("This offset is a marker. Name a record before it."))
@@ -143,8 +144,10 @@ impl Ops {
         if here.records == here.offsets.end - here.offsets.start {
             return Ok(Some(vec![[here.offsets.start, here.offsets.end - 1]]));
         }
-        let Some(log) = self.broker.readable_now(here.part).filter(|_| *heads_left > 0) else { return Ok(None) };
-        let heads = self.broker.batch_heads(&log?, &here.offsets, *heads_left)?;
+        let Some(log) = self.broker.reader().readable_now(here.part).filter(|_| *heads_left > 0) else {
+            return Ok(None);
+        };
+        let heads = self.broker.reader().batch_heads(&log?, &here.offsets, *heads_left)?;
         *heads_left = heads_left.saturating_sub(heads.len());
         let mut ranges: Vec<[Offset; 2]> = Vec::new();
         for header in heads.iter().map(|head| head.header).filter(|header| header.producer_id == producer_id) {

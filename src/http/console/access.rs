@@ -175,7 +175,7 @@ impl Console {
     }
 
     fn acls_of(&self, rule: &Rule) -> Result<Vec<Acl>, ApiError> {
-        if !self.broker.authorizes() {
+        if !self.broker.reader().authorizes() {
             return Err(ApiError::conflict("This broker has no rules: acl.enabled is not set."));
         } else if !(1..=Operation::ALL.len()).contains(&rule.operations.len()) {
             return Err(ApiError::invalid("Name at least one operation, and each only once."));

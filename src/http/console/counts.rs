@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::log::outline::RecordCount;
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
-use oncelog_runtime::broker::Readable;
+use oncelog_runtime::owners::partition::readable::Readable;
 
 use super::Console;
 
@@ -46,7 +46,7 @@ impl Console {
             if view.high_watermark - count.range.end > max || Instant::now() >= deadline {
                 return Ok(None);
             }
-            let heads = match self.broker.batch_heads(log, &(count.range.end..view.high_watermark), HEADS) {
+            let heads = match self.broker.reader().batch_heads(log, &(count.range.end..view.high_watermark), HEADS) {
                 Err(_) if log.was_compacted() => return Ok(None),
                 heads => heads?,
             };
@@ -84,7 +84,7 @@ impl Console {
     /// Returns whether there is more to count. Unreadable partitions are skipped.
     fn count_slice(&self, topic: &Topic) -> bool {
         let deadline = Instant::now() + SLICE;
-        let mut logs = topic.parts.iter().filter_map(|part| self.broker.readable_now(*part)).flatten();
+        let mut logs = topic.parts.iter().filter_map(|part| self.broker.reader().readable_now(*part)).flatten();
         logs.any(|log| self.count(&log, i64::MAX, deadline) == Ok(None))
     }
 }

@@ -17,8 +17,8 @@ use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_payload::{Decoder, Search, csv, json_line};
-use oncelog_runtime::broker::Readable;
-use oncelog_runtime::readable::whole_bounds;
+use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::whole_bounds;
 
 use super::parameters::{Rows, Start};
 use super::routes::{ReadRoute, get, read};
@@ -97,7 +97,7 @@ impl Console {
         let permit = permit.map_err(|_| ApiError::unavailable("Two exports run already. Wait until one has ended."))?;
         let mut view = Vec::new();
         for (index, part) in self.parts(topic, partition)? {
-            let log = self.broker.readable(part).await?;
+            let log = self.broker.reader().readable(part).await?;
             whole_bounds(&log.published)?;
             view.push(Left { index, part, offsets: self.offsets_in_view(&from, &rows, index, &log).await? });
         }
@@ -135,7 +135,7 @@ impl Export {
         let console = Arc::clone(&self.console);
         for mut left in view {
             while !left.offsets.is_empty() && !self.pieces.is_closed() {
-                let log = console.broker.readable(left.part).await?;
+                let log = console.broker.reader().readable(left.part).await?;
                 caller = caller.renewed(&console.broker)?;
                 caller.needs_on_topic(Operation::Read, &self.topic)?;
                 let worked;
@@ -171,9 +171,9 @@ impl Export {
 
     fn write_batches(&mut self, log: &Readable, left: &mut Left, decoder: &mut Decoder) -> Result<(), ApiError> {
         let (broker, max_bytes) = (Arc::clone(&self.console.broker), self.console.scans.max_decompressed_bytes);
-        let heads = broker.batch_heads(log, &left.offsets, HEADS)?;
+        let heads = broker.reader().batch_heads(log, &left.offsets, HEADS)?;
         let end = heads.last().map_or(left.offsets.end, |last| last.header.next_offset());
-        let aborted = broker.aborted_in(log, &(left.offsets.start..end))?;
+        let aborted = broker.reader().aborted_in(log, &(left.offsets.start..end))?;
         if log.was_compacted() {
             return Err(Refusal::OffsetOutOfRange.into());
         }
@@ -184,7 +184,7 @@ impl Export {
             if is_wanted && !header.is_control() && !(abort.is_some() && self.rows.only_committed) {
                 let unread = |why| unreadable(left.index, header.base_offset, why);
                 header.size().filter(|size| *size <= max_bytes).ok_or_else(|| unread(RecordsError::OverBudget))?;
-                let batch = broker.read_batch(log, &header)?;
+                let batch = broker.reader().read_batch(log, &header)?;
                 self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, abort, left, decoder)?;
             }
             left.offsets.start = header.next_offset();

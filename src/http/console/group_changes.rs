@@ -13,7 +13,7 @@ use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::OffsetReset;
 use oncelog_engine::{Offset, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
-use oncelog_runtime::readable::whole_bounds;
+use oncelog_runtime::owners::partition::readable::whole_bounds;
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::topic_changes::{Settings, written};
@@ -134,7 +134,7 @@ impl Console {
             if expected.is_some_and(|expected| expected != before) {
                 return Err(Refusal::UnstableOffsetCommit.into());
             }
-            let log = self.broker.readable(part).await?;
+            let log = self.broker.reader().readable(part).await?;
             let bounds = whole_bounds(&log.published)?;
             let offset = match (offset, time_unix_ms) {
                 (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),

@@ -13,7 +13,7 @@ use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, sort_by, sort_by_key};
-use oncelog_runtime::log_ends::LogEnds;
+use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
 use super::parameters::Listing;
@@ -254,15 +254,16 @@ impl Console {
     /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
     /// unreadable.
     fn with_records(&self, lag: Lag, part: PartitionId, unread: std::ops::Range<Offset>) -> Option<Lag> {
-        let Some(log) = self.broker.readable_now(part) else {
+        let Some(log) = self.broker.reader().readable_now(part) else {
             self.ops.open_soon([part]);
             return None;
         };
         let (log, is_near) = (log.ok()?, unread.end - unread.start <= COUNTED_LAG.into());
         // For a large lag only the age of the next record is needed, and a few markers may precede that record.
-        let mut heads = self.broker.batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
+        let mut heads =
+            self.broker.reader().batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
         let last = heads.last()?.header;
-        let aborted = self.broker.aborted_in(&log, &(unread.start..last.next_offset())).ok()?;
+        let aborted = self.broker.reader().aborted_in(&log, &(unread.start..last.next_offset())).ok()?;
         heads.retain(|head| !head.header.is_control() && !head.is_among(&aborted));
         let next = heads.first().map(|head| head.header).or((!is_near).then_some(last));
         Some(Lag {

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Topic;
-use oncelog_runtime::broker::Readable;
-use oncelog_runtime::futures::first;
+use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::waiting::futures::first;
 
 use super::parameters::{MAX_ROWS, Positions, Rows};
 use super::records::Bounds;
@@ -85,7 +85,7 @@ impl Console {
                 // The browser reconnects and then receives the error.
                 Err(why) = live.run() => tracing::debug!(why.sentence, "a stream of the console ended"),
                 () = events.closed() => {}
-                () = self.broker.stopping() => {}
+                () = self.broker.reader().stopping() => {}
             }
             drop(permit);
             // A client that does not read has no use for a clean end.

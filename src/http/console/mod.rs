@@ -43,8 +43,8 @@ use oncelog_engine::catalog::Topic;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_payload::Registry;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::history::History;
-use oncelog_runtime::partition::published::Published;
+use oncelog_runtime::events::history::History;
+use oncelog_runtime::owners::partition::published::Published;
 
 use super::ApiError;
 use super::admin::Ops;
@@ -179,7 +179,7 @@ impl Console {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let console = Arc::clone(self);
-        oncelog_runtime::futures::blocking(move || work(&console)).await.map_err(ApiError::internal)
+        oncelog_runtime::waiting::futures::blocking(move || work(&console)).await.map_err(ApiError::internal)
     }
 }
 

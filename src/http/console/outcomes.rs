@@ -11,9 +11,10 @@ use tokio::time::Instant;
 use oncelog_engine::log::outline::{TxnExtent, extents};
 use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
-use oncelog_runtime::broker::{Broker, Readable};
-use oncelog_runtime::history::{InPartition, Timeline};
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::events::history::{InPartition, Timeline};
+use oncelog_runtime::owners::partition::published::Availability;
+use oncelog_runtime::owners::partition::readable::Readable;
 
 use super::Console;
 use super::items::Item;
@@ -108,14 +109,14 @@ impl TxnFinder<'_> {
     fn of_rows(&self, rows: &SortedMap<Offset, i64>) -> Result<Vec<Txn>, Refusal> {
         let (Some(first), Some(last)) = (rows.keys().next(), rows.keys().next_back()) else { return Ok(Vec::new()) };
         let (log, view, mut range) = (&self.cursor.log, self.cursor.log.published, *first..last + 1);
-        let aborted = self.broker.aborted_in(log, &range)?;
+        let aborted = self.broker.reader().aborted_in(log, &range)?;
         let has_row = |extent: &TxnExtent| {
             rows.range(extent.first_offset..=extent.last_offset).any(|(_, id)| *id == extent.producer.id)
         };
         let resolve_all = |heads: &[_], range: &Range<Offset>| -> Vec<Txn> {
             extents(heads).into_iter().filter(has_row).map(|extent| self.resolve(extent, range.end, &aborted)).collect()
         };
-        let heads = self.broker.batch_heads(log, &range, usize::MAX)?;
+        let heads = self.broker.reader().batch_heads(log, &range, usize::MAX)?;
         let (mut found, max) = (resolve_all(&heads, &range), heads.len() + self.max);
         for by in WIDENINGS {
             let back = if found.iter().all(|txn| txn.extent.has_start) { 0 } else { by };
@@ -124,7 +125,7 @@ impl TxnFinder<'_> {
             if wider == range || Instant::now() >= self.deadline {
                 break;
             }
-            let heads = self.broker.batch_heads(log, &wider, max)?;
+            let heads = self.broker.reader().batch_heads(log, &wider, max)?;
             if heads.len() >= max {
                 break;
             }
@@ -141,7 +142,7 @@ impl TxnFinder<'_> {
         let Some((oldest, _)) = open.first() else { return Ok(Vec::new()) };
         let view = self.cursor.log.published;
         let range = view.log_start.max(**oldest)..view.high_watermark;
-        let heads = self.broker.batch_heads(&self.cursor.log, &range, self.max)?;
+        let heads = self.broker.reader().batch_heads(&self.cursor.log, &range, self.max)?;
         let (seen, end) = (extents(&heads), heads.last().map_or(range.start, |last| last.header.next_offset()));
         let txn = |(&first_offset, &producer): (&Offset, &Producer)| {
             let extent =

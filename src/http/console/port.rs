@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 
 use oncelog_auth::tls::Acceptor;
-use oncelog_runtime::log_reads::Reads;
+use oncelog_runtime::reading::log_reads::Reads;
 
 use super::routes::{self, Sent};
 use super::sign_in::SignIn;
@@ -133,8 +133,9 @@ impl Port {
                 return Ok(response.map(Either::Right));
             }
             ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
-                let compressed =
-                    oncelog_runtime::futures::blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+                let compressed = oncelog_runtime::waiting::futures::blocking(move || gzip(&text))
+                    .await
+                    .map_err(ApiError::internal)?;
                 let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
                 (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
             }

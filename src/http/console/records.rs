@@ -14,9 +14,9 @@ use oncelog_engine::batch::RecordsError;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_payload::Decoder;
-use oncelog_runtime::broker::Readable;
-use oncelog_runtime::futures::join_all;
-use oncelog_runtime::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
@@ -232,7 +232,8 @@ impl Console {
         parts: &[(i32, PartitionId)],
     ) -> Result<(Vec<(i32, Readable)>, Vec<i32>), Refusal> {
         let (mut logs, mut unreadable, mut failure) = (Vec::new(), Vec::new(), None);
-        let opening = parts.iter().take(MAX_PARTITIONS).map(|(_, part)| self.broker.readable_within(*part, SCAN_TIME));
+        let opening =
+            parts.iter().take(MAX_PARTITIONS).map(|(_, part)| self.broker.reader().readable_within(*part, SCAN_TIME));
         let opened = join_all(opening.collect()).await;
         for ((index, _), opened) in parts.iter().zip(opened) {
             if !opened.as_ref().is_ok_and(|log| log.published.availability == Availability::Open) {
@@ -262,6 +263,7 @@ impl Console {
         let Published { log_start, high_watermark, .. } = log.published;
         Ok(self
             .broker
+            .reader()
             .find_time(log, unix_ms, log_start..high_watermark)
             .await?
             .map_or(high_watermark, |found| found.offset))
@@ -326,10 +328,10 @@ impl Console {
         let _permit = self.scans.permit().await?;
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let RecordAt { topic, partition, offset } = at;
-            let head = broker.batch_heads(&log, &(offset..offset + 1), 1)?.pop();
+            let head = broker.reader().batch_heads(&log, &(offset..offset + 1), 1)?.pop();
             let header = head.filter(|head| !head.header.is_control()).ok_or_else(no_record)?.header;
             header.size().filter(|size| *size <= scans.max_decompressed_bytes).ok_or_else(too_large)?;
-            let batch = broker.read_batch(&log, &header)?;
+            let batch = broker.reader().read_batch(&log, &header)?;
             let unread =
                 |why| if why == RecordsError::OverBudget { too_large() } else { Refusal::KafkaStorageError.into() };
             let contents = Contents::of(&batch, scans.max_decompressed_bytes).map_err(unread)?;
@@ -346,7 +348,7 @@ impl Console {
     }
 
     async fn log_holding(&self, at: &RecordAt) -> Result<Readable, ApiError> {
-        let log = self.broker.readable_within(self.part(&at.topic, at.partition)?, SCAN_TIME).await?;
+        let log = self.broker.reader().readable_within(self.part(&at.topic, at.partition)?, SCAN_TIME).await?;
         let Published { log_start, high_watermark, .. } = log.published;
         if at.offset < log_start {
             Err(ApiError::unknown(format!("Gone. The partition begins at {log_start} now.")))

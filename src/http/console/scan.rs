@@ -15,7 +15,8 @@ use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, Refusal};
 use oncelog_payload::{Decoder, Search};
-use oncelog_runtime::broker::{Broker, Readable};
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::owners::partition::readable::Readable;
 
 use super::items::Item;
 use super::parameters::Rows;
@@ -253,7 +254,7 @@ impl<'a> Scan<'a> {
 
     fn read_heads(&self, cursor: &mut Cursor) -> Result<(), Stop> {
         let range = self.direction.first(&cursor.left, cursor.reach);
-        let mut heads = match self.broker.batch_heads(&cursor.log, &range, usize::from(HEADS) + 1) {
+        let mut heads = match self.broker.reader().batch_heads(&cursor.log, &range, usize::from(HEADS) + 1) {
             // The batches on this side of the damage are still shown.
             Err(Refusal::KafkaStorageError) if range.end - range.start > 1 => {
                 cursor.reach = (range.end - range.start) / 2;
@@ -268,7 +269,7 @@ impl<'a> Scan<'a> {
             cursor.reach = (cursor.reach * 2).min(MAX_REACH);
             cursor.left = self.direction.after(&cursor.left, &range);
         } else if heads.iter().any(|head| head.header.is_transactional()) {
-            cursor.aborted = self.broker.aborted_in(&cursor.log, &range)?;
+            cursor.aborted = self.broker.reader().aborted_in(&cursor.log, &range)?;
         }
         if self.direction == Direction::Backward {
             heads.reverse();
@@ -285,7 +286,7 @@ impl<'a> Scan<'a> {
             return Err(Stop::OutOfBytes);
         }
         let budget = self.max_decompressed_bytes.saturating_sub(self.decompressed_bytes);
-        let batch = (size <= budget).then(|| self.broker.read_batch(&cursor.log, &head.header)).transpose()?;
+        let batch = (size <= budget).then(|| self.broker.reader().read_batch(&cursor.log, &head.header)).transpose()?;
         cursor.decoded = range.clone();
         let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, budget)) {
             Ok(contents) => contents,

@@ -8,8 +8,8 @@ use oncelog_engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
 use oncelog_engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
-use oncelog_runtime::futures::join_all;
 use oncelog_runtime::messages::TopicKey;
+use oncelog_runtime::waiting::futures::join_all;
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};

@@ -12,10 +12,10 @@ use oncelog_engine::catalog::{ConfigSource, ConfigValue, Topic};
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::outline::RecordCount;
 use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
-use oncelog_runtime::broker::Readable;
-use oncelog_runtime::compaction::status::Phase;
-use oncelog_runtime::log_ends::LogEnds;
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::broker::log_ends::LogEnds;
+use oncelog_runtime::events::compaction::Phase;
+use oncelog_runtime::owners::partition::published::Availability;
+use oncelog_runtime::owners::partition::readable::Readable;
 
 use super::counts::SLICE;
 use super::parameters::Listing;
@@ -195,7 +195,7 @@ impl Console {
         let ends = self.ops.ends_of(parts).await;
         if ends.len() <= MAX_OPENED {
             let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
-            self.ops.open_soon(filled.filter(|part| self.broker.readable_now(*part).is_none()));
+            self.ops.open_soon(filled.filter(|part| self.broker.reader().readable_now(*part).is_none()));
         }
         let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
         let mut stats = TopicStats { ends, sizes, groups, max_counted, counting: SLICE };
@@ -237,7 +237,7 @@ impl Console {
             }
             // The counts of an unloaded or unreadable partition are unknown unless it is empty. Readiness reports
             // damage.
-            counts.push(match self.broker.readable_now(*part) {
+            counts.push(match self.broker.reader().readable_now(*part) {
                 Some(Ok(log)) if view.availability == Availability::Open => {
                     newest_unix_ms = newest_unix_ms.max(self.newest(&log));
                     let deadline = Instant::now() + stats.counting;
@@ -302,7 +302,7 @@ impl Console {
     fn newest(&self, log: &Readable) -> Option<i64> {
         let view = log.published;
         let range = view.log_start.max(view.high_watermark - i64::from(NEWEST_WITHIN))..view.high_watermark;
-        let heads = self.broker.batch_heads(log, &range, NEWEST_WITHIN.into()).ok()?;
+        let heads = self.broker.reader().batch_heads(log, &range, NEWEST_WITHIN.into()).ok()?;
         let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first())?;
         Some(newest.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
     }

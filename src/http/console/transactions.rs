@@ -10,7 +10,7 @@ use oncelog_engine::catalog::Catalog;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal, sort_by_key};
-use oncelog_runtime::history::{PastFencing, Timeline};
+use oncelog_runtime::events::history::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;

@@ -15,9 +15,9 @@ use oncelog_store::space::SpaceLevel;
 
 use super::{Broker, unexpected_reply};
 use crate::events::sequence_error;
-use crate::futures::{join_unpinned, noting_wait};
 use crate::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
-use crate::pending_replies::PendingReply;
+use crate::scheduler::pending_replies::PendingReply;
+use crate::waiting::futures::{join_unpinned, noting_wait};
 
 /// One validated batch to store.
 #[derive(Debug, Clone)]
@@ -68,7 +68,7 @@ impl Broker {
         All: Iterator<Item = Stored>,
         Stored: Future + Unpin,
     {
-        let position = self.codec_pool.enqueue(connection, may_wait);
+        let position = self.reader.codec_pool().enqueue(connection, may_wait);
         let (mut turn, has_queued) = match &position {
             Some(position) => noting_wait(async { Some(position.turn().await) }).await,
             None => (None, false),
@@ -146,10 +146,10 @@ impl Broker {
         let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
             return Err(refused(Refusal::InvalidTxnState));
         };
-        let began = self.clock.exact();
+        let began = self.clock().exact();
         let verdict = self.verify_in_txn(id, producer, part).await;
         let result = if verdict.is_ok() { Verified::Ok } else { Verified::Refused };
-        self.metrics().verified(result, self.clock.exact().saturating_sub(began));
+        self.metrics().verified(result, self.clock().exact().saturating_sub(began));
         verdict.map_err(|refusal| {
             let fenced = refusal == Refusal::ProducerFenced;
             let refusal = if fenced { Refusal::InvalidProducerEpoch } else { refusal };

@@ -9,7 +9,7 @@ use oncelog_cluster::members::Served;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::{PartitionId, SortedMap};
 
-use crate::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::published::{Availability, Published, SharedPartition};
 
 /// It has an entry for no more than every partition.
 #[derive(Default)]

@@ -18,9 +18,7 @@ use oncelog_store::StoreError;
 
 use super::bucket_watch::{BucketLoss, has_successor};
 use super::settling::Settling;
-use super::{BucketAccess, Description, Lead, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
-use crate::broker::Broker;
-use crate::messages::Command;
+use super::{BucketAccess, Description, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
@@ -82,7 +80,7 @@ pub struct Leadership {
     lease_alarm: LeaseAlarm,
     /// The last group of the last rescue.
     saved_group: AtomicI64,
-    settling: Settling,
+    pub(crate) settling: Settling,
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
     roster_wanted: Condvar,
@@ -392,32 +390,5 @@ impl Leadership {
             None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
         };
         of_journal.into_iter().chain(standby).chain(of_members).chain(self.skipped.lock().clone()).collect()
-    }
-}
-
-impl Broker {
-    /// In cluster mode, waits for a group that is formed after this call. An answer that a deposed leader could get wrong,
-    /// such as a log's end or "out of range", must wait for that. Returns false if the broker is stopping.
-    pub async fn confirm_lead(&self) -> bool {
-        self.leadership().is_none() || Box::pin(self.request(Command::Confirm)).await.is_ok()
-    }
-
-    /// In cluster mode, waits until all answered changes of ACLs and credentials are settled. Returns false if the broker
-    /// is stopping.
-    pub async fn settle_rules(&self) -> bool {
-        // Startup answers nobody, and must not wait for the lease of a leader that has died.
-        let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
-        let Some(leadership) = self.leadership().filter(has_served) else { return true };
-        let group = leadership.writer.rules_group();
-        // Followers apply a group when the next one shows that it is confirmed.
-        if leadership.has_settled(group) || !self.confirm_lead().await {
-            return leadership.has_settled(group);
-        }
-        let settled = leadership.settling.wait_for(group);
-        leadership.refresh_members();
-        tokio::select! {
-            () = settled => true,
-            () = self.stopping() => false,
-        }
     }
 }

@@ -19,8 +19,8 @@ use oncelog_store::meta::CatalogChange;
 
 use super::Membership;
 use super::followed::Wanted;
-use crate::partition::load::Rebuild;
-use crate::partition::published::{Published, SharedPartition};
+use crate::owners::partition::load::Rebuild;
+use crate::owners::partition::published::{Published, SharedPartition};
 
 /// A log that nobody has asked for during a whole period is closed.
 const IDLE_MS: i64 = 60_000;

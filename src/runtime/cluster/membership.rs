@@ -22,7 +22,7 @@ use oncelog_store::meta::ClientRules;
 use super::bucket_watch::BucketOutage;
 use super::fitness::Unfit;
 use super::{BucketAccess, FollowedLogs, LeaseAlarm};
-use crate::readiness::Readiness;
+use crate::events::readiness::Readiness;
 
 /// How long a follower holds a request while it reaches no leader.
 pub const HOLD_MS: i64 = 8_000;

@@ -22,7 +22,6 @@ mod metered;
 mod rescuer;
 mod settling;
 mod signing;
-mod uploads;
 mod warming;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +39,6 @@ pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
 pub use metered::{metered_journal, metered_objects};
 pub use rescuer::Rescuer;
 pub use signing::Signing;
-pub use uploads::{UPLOADS_AT_ONCE, Uploads};
 pub use warming::{PASS_MS, Warming};
 
 pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};

@@ -11,7 +11,7 @@ use oncelog_cluster::members::Description;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 #[derive(Default)]
-pub(super) struct Settling {
+pub(crate) struct Settling {
     /// The newest group whose changes are settled, and the newest for which a request waits.
     settled: watch::Sender<i64>,
     awaited: AtomicI64,
@@ -22,14 +22,14 @@ pub(super) struct Settling {
 
 impl Settling {
     /// Call this before the roster is read. A member that is not in that roster reads the group before it gets a lease.
-    pub(super) fn begin(&self, writer: &Writer) {
+    pub(crate) fn begin(&self, writer: &Writer) {
         let (group, mut next) = (writer.rules_group(), self.next.lock());
         if next.is_none() && !self.has_settled(group) && writer.position() > group {
             *next = Some((group, writer.mirror().now().mono_ms));
         }
     }
 
-    pub(super) fn check(&self, writer: &Writer, members: &[Description]) {
+    pub(crate) fn check(&self, writer: &Writer, members: &[Description]) {
         let (now, (_, own)) = (writer.mirror().now(), writer.mirror().member());
         let is_harmless = |member: &Description, (group, since_mono_ms): (i64, i64)| {
             let lease_ms =
@@ -43,16 +43,16 @@ impl Settling {
         }
     }
 
-    pub(super) fn has_settled(&self, group: i64) -> bool {
+    pub(crate) fn has_settled(&self, group: i64) -> bool {
         *self.settled.borrow() >= group
     }
 
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(crate) fn is_awaited(&self) -> bool {
         !self.has_settled(self.awaited.load(Ordering::Relaxed))
     }
 
     /// Registers the wait at once.
-    pub(super) fn wait_for(&self, group: i64) -> impl Future<Output = ()> {
+    pub(crate) fn wait_for(&self, group: i64) -> impl Future<Output = ()> {
         self.awaited.fetch_max(group, Ordering::Relaxed);
         let mut settled = self.settled.subscribe();
         async move { drop(settled.wait_for(|settled| *settled >= group).await) }

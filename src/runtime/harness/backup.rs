@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::Harness;
-use crate::backup::BackupFiles;
 use crate::messages::{Outgoing, PartitionMessage};
+use crate::owners::backup::BackupFiles;
 
 impl Harness {
     /// Begins a backup and lists its files. If any cannot be read, the backup ends at once.

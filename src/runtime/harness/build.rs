@@ -27,14 +27,14 @@ use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta,
 
 use super::store::{Buggy, FakeDb};
 use super::{Db, Harness, HarnessPartition};
-use crate::coordinator::{Coordinator, CoordinatorSettings};
 use crate::events::Events;
-use crate::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
-use crate::partition::load::PartitionSource;
-use crate::partition::{CHECKPOINT_BYTES, PartitionSettings};
-use crate::partitions::Partitions;
+use crate::owners::coordinator::{Coordinator, CoordinatorSettings};
+use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
+use crate::owners::partition::load::PartitionSource;
+use crate::owners::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::recovery::PartitionRecovery;
+use crate::scheduler::partitions::Partitions;
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::space::{Space, SpaceLimits};
 use oncelog_store::this_boot;

@@ -7,7 +7,7 @@ use oncelog_store::StoreError;
 use oncelog_store::journal::FILES;
 
 use super::Harness;
-use crate::group_commit::GroupCommit;
+use crate::owners::group_commit::GroupCommit;
 
 impl Harness {
     pub fn commits(&self) -> &GroupCommit {

@@ -5,8 +5,8 @@ use oncelog_engine::txn::end::MarkerState;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 
 use super::Harness;
-use crate::coordinator::CoordinatorTurn;
-use crate::partition::published::{Availability, Published};
+use crate::owners::coordinator::CoordinatorTurn;
+use crate::owners::partition::published::{Availability, Published};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]

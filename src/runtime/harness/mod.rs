@@ -27,12 +27,12 @@ use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::WalFile;
 use oncelog_store::{StoreError, this_boot};
 
-use crate::coordinator::Coordinator;
 use crate::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
-use crate::partition::lifecycle::Lifecycle;
-use crate::partition::ownerless::reply_gone;
-use crate::partition::published::{Published, SharedPartition};
-use crate::partition::{PartitionOwner, PartitionSettings, PendingFlush};
+use crate::owners::coordinator::Coordinator;
+use crate::owners::partition::lifecycle::Lifecycle;
+use crate::owners::partition::ownerless::reply_gone;
+use crate::owners::partition::published::{Published, SharedPartition};
+use crate::owners::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use build::HarnessOptions;
 use store::FakeDb;
 

@@ -10,7 +10,7 @@ use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest};
 use oncelog_engine::{Offset, ReplyTo, TransactionalId};
 use oncelog_store::log::RecoveryPoint;
 
-use crate::compaction::CompactionRequest;
+use crate::messages::CompactionRequest;
 
 #[derive(Debug)]
 pub enum PartitionMessage {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use oncelog_engine::{Offset, Outcome, PartitionId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::ReadBatch;
-use oncelog_runtime::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::{Availability, Published};
 use oncelog_store::error::is_failed_read;
 
 use crate::edge::number_in;

@@ -13,7 +13,7 @@ use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, PartitionId};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::mem_disk::MemDisk;
 
 use crate::checks::after_start::Excuses;

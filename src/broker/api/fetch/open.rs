@@ -10,11 +10,11 @@ use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::fetch::session::PartitionFetch;
 use oncelog_engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey};
-use oncelog_runtime::futures::join_all;
-use oncelog_runtime::partition::published::Published;
-use oncelog_runtime::readable::{Readable, bounds_at};
+use oncelog_runtime::owners::partition::published::Published;
+use oncelog_runtime::owners::partition::readable::{Readable, bounds_at};
+use oncelog_runtime::waiting::futures::join_all;
 
-use crate::api::Ctx;
+use crate::api::ctx::FetchCtx;
 use crate::api::rights::Rights;
 use crate::api::topic_keys::Named;
 
@@ -104,15 +104,15 @@ impl TargetState {
 
 /// Opens the partitions, and loads the unloaded ones concurrently. A timeout fails only the affected partition.
 pub(super) async fn open(
-    ctx: &Ctx,
+    ctx: &FetchCtx<'_>,
     rights: Rights<'_>,
     requested: &[&PartitionFetch],
     max_wait: Duration,
 ) -> Vec<FetchTarget> {
     let mut targets = Vec::with_capacity(requested.len());
     let mut unloaded: Vec<(usize, PartitionId, &PartitionFetch)> = Vec::new();
-    for (at, (part, requested)) in resolve(&ctx.broker.catalog(), rights, requested).enumerate() {
-        let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.broker.readable_now(part));
+    for (at, (part, requested)) in resolve(&ctx.reader.catalog(), rights, requested).enumerate() {
+        let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.reader.readable_now(part));
         if let (None, Ok(part)) = (&opened, part) {
             unloaded.push((at, part, requested));
         }
@@ -120,7 +120,7 @@ pub(super) async fn open(
             opened.map_or(FetchTarget::Refused(Refusal::NotLeaderOrFollower), |opened| new_target(opened, requested)),
         );
     }
-    let load = |part: PartitionId| ctx.broker.readable_within(part, max_wait);
+    let load = |part: PartitionId| ctx.reader.readable_within(part, max_wait);
     let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
     for ((at, _, requested), opened) in unloaded.into_iter().zip(loaded) {
         if let Some(slot) = targets.get_mut(at) {
@@ -163,7 +163,7 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
 }
 
 /// Takes one view of every partition and validates the client's position against it (T-503).
-pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
+pub(super) fn snapshot(ctx: &FetchCtx<'_>, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
     let state = |target: &mut FetchTarget| match target {
         FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
         FetchTarget::Open(open) => {
@@ -174,11 +174,16 @@ pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolat
     targets.iter_mut().map(state).collect()
 }
 
-fn target_state(ctx: &Ctx, open: &OpenTarget, view: &Published, isolation: Isolation) -> Result<TargetState, Refusal> {
+fn target_state(
+    ctx: &FetchCtx<'_>,
+    open: &OpenTarget,
+    view: &Published,
+    isolation: Isolation,
+) -> Result<TargetState, Refusal> {
     let bounds = bounds_at(view, open.position.offset, isolation)?;
     let current = open.readable.leader_epoch();
     // A follower can serve confirmed records a moment before the leader has published them.
-    let is_early = ctx.broker.leadership().is_some() && open.readable.has_written(open.position.offset);
+    let is_early = ctx.reader.leadership().is_some() && open.readable.has_written(open.position.offset);
     let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {

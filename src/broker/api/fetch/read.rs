@@ -8,13 +8,13 @@ use tokio::time::Instant;
 use oncelog_engine::batch::Header;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
-use oncelog_runtime::log_reads::{Batches, Portion, ReadRange, Reserved, Selected};
+use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved, Selected};
 use oncelog_wire::fetch_response::Payload;
 
 use super::FetchLimits;
 use super::open::{FetchTarget, OpenTarget, TargetState};
+use crate::api::ctx::{Call, FetchCtx};
 use crate::api::service::Piece;
-use crate::api::{Call, Ctx};
 
 /// The size of each read while counting towards `min_bytes`.
 const COUNT_BYTES: usize = 256 << 10;
@@ -37,14 +37,14 @@ pub(super) enum FetchData {
 
 /// Counts the readable bytes until there are `enough`. A read error counts as enough, so the response reports it.
 pub(super) async fn count(
-    ctx: &Ctx,
+    ctx: &FetchCtx<'_>,
     call: &Call,
     targets: &mut [FetchTarget],
     states: &[TargetState],
     enough: usize,
 ) -> usize {
     let mut total = 0_usize;
-    let reserved = call.reserve_records(ctx, COUNT_BYTES).await;
+    let reserved = call.reserve_records(ctx.reader, COUNT_BYTES).await;
     for (target, state) in targets.iter_mut().zip(states) {
         let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (target, state) else { continue };
         let limit = bounds.limit(*isolation);
@@ -57,7 +57,7 @@ pub(super) async fn count(
                 at_least_one: true,
                 reserved_bytes: reserved.bytes(),
             };
-            let (bytes, to) = match ctx.broker.read(&open.readable, range).await {
+            let (bytes, to) = match ctx.reader.read(&open.readable, range).await {
                 Ok(Portion::Batches(Batches { bytes, next_offset })) => (bytes.len(), next_offset),
                 Ok(Portion::Larger(header)) => (header.size().unwrap_or(0), header.next_offset()),
                 Err(_) => return enough,
@@ -82,7 +82,7 @@ const DOWNLOADS_TIME: Duration = Duration::from_secs(1);
 /// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up. A partition whose
 /// records must be downloaded first gets none and no error, and the flag tells whether there was one.
 pub(super) async fn read(
-    ctx: &Ctx,
+    ctx: &FetchCtx<'_>,
     call: &Call,
     targets: &[FetchTarget],
     states: Vec<TargetState>,
@@ -91,12 +91,12 @@ pub(super) async fn read(
     let bytes_needed = bytes_needed(targets, &states, limits);
     let mut reserved = match bytes_needed {
         0 => None,
-        bytes_needed => Some(call.reserve_records(ctx, bytes_needed).await),
+        bytes_needed => Some(call.reserve_records(ctx.reader, bytes_needed).await),
     };
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
     let (mut since_yield, mut awaits_download) = (0_usize, false);
-    let deadline = ctx.broker.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
+    let deadline = ctx.reader.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
     for (target, state) in targets.iter().zip(states) {
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         let one = match (target, state, &mut reserved) {
@@ -166,7 +166,7 @@ impl FetchData {
 }
 
 struct TargetReader<'a> {
-    ctx: &'a Ctx,
+    ctx: &'a FetchCtx<'a>,
     call: &'a Call,
     open: &'a OpenTarget,
     reserved: &'a mut Reserved,
@@ -187,7 +187,7 @@ impl TargetReader<'_> {
         }
         let aborted = match isolation {
             Isolation::ReadUncommitted => None,
-            Isolation::ReadCommitted => Some(self.ctx.broker.aborted(&self.open.readable, from, next_offset).await?),
+            Isolation::ReadCommitted => Some(self.ctx.reader.aborted(&self.open.readable, from, next_offset).await?),
         };
         // The list may lack a transaction whose records were compacted away after they were read. The client asks again.
         if aborted.is_some() && self.open.readable.layout() != layout {
@@ -208,9 +208,9 @@ impl TargetReader<'_> {
         let mut range = ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes: self.reserved.bytes() };
         loop {
             let selected = if self.call.version < ZSTD_VERSION {
-                Selected::Read(self.ctx.broker.read(&self.open.readable, range).await?)
+                Selected::Read(self.ctx.reader.read(&self.open.readable, range).await?)
             } else {
-                self.ctx.broker.select(&self.open.readable, range, self.reserved).await?
+                self.ctx.reader.select(&self.open.readable, range, self.reserved).await?
             };
             let bytes = match selected {
                 Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
@@ -221,7 +221,7 @@ impl TargetReader<'_> {
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();
-                *self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
+                *self.reserved = self.call.reserve_batch(self.ctx.reader, bytes).await;
             }
             range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }

@@ -10,28 +10,28 @@ use oncelog_engine::fetch::replicas::{
     Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, comes_back, refusal_on_follower,
 };
 use oncelog_runtime::cluster::{Description, Settings};
-use oncelog_runtime::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::{Availability, Published};
 
 use super::open::{FetchTarget, TargetState};
 use super::read::FetchData;
-use crate::api::{Call, Ctx};
+use crate::api::ctx::{Call, FetchCtx};
 
 /// How long a follower waits for records that its consumer has had from the leader.
 const CATCH_UP: Duration = Duration::from_millis(250);
 
 /// Returns the nodes among which the leader divides this consumer's partitions. It is empty if there is no choice.
-pub(super) fn nodes_for(ctx: &Ctx, call: &Call, rack: &str) -> Vec<i32> {
+pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32> {
     let is_known = || call.peer.state.software.get().is_some_and(|(name, version)| comes_back(name, version));
     let spreads = ctx.config.cluster.reads == Reads::Spread && is_known();
     let leadership =
-        ctx.broker.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
+        ctx.reader.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
     let Some(membership) = leadership.map(|leadership| &leadership.membership) else { return Vec::new() };
     let (view, settings, listener) = (membership.view(), membership.settings(), call.peer.listener.as_str());
     // Any other follower would send this consumer back, or could not log it in.
     let agrees = |theirs: &Settings| {
         theirs.authorizes_as(settings) && theirs.logs_in_as(settings, listener, call.peer.credential())
     };
-    let own = Replica { node: ctx.broker.identity().node_id, rack: ctx.config.cluster.rack.as_deref() };
+    let own = Replica { node: ctx.reader.node_id(), rack: ctx.config.cluster.rack.as_deref() };
     let can_serve = |it: &Description| it.serves() && it.condition.served.is_some() && it.condition.lag_ms < MAX_LAG_MS;
     let followers = view.followers().filter(|(member, contact)| {
         member.node != own.node
@@ -45,10 +45,16 @@ pub(super) fn nodes_for(ctx: &Ctx, call: &Call, rack: &str) -> Vec<i32> {
 
 /// Sends the consumer away for the partitions that belong on followers. Only a valid position is sent, because the verdict
 /// on any other is the leader's.
-pub(super) fn redirect(ctx: &Ctx, call: &Call, nodes: &[i32], targets: &[FetchTarget], states: &mut [TargetState]) {
+pub(super) fn redirect(
+    ctx: &FetchCtx<'_>,
+    call: &Call,
+    nodes: &[i32],
+    targets: &[FetchTarget],
+    states: &mut [TargetState],
+) {
     let elsewhere = |target: &FetchTarget, state: &TargetState| {
         let (part, TargetState::Valid { bounds, from, isolation }) = (target.part()?, *state) else { return None };
-        let node = chosen(nodes, part).filter(|node| *node != ctx.broker.identity().node_id)?;
+        let node = chosen(nodes, part).filter(|node| *node != ctx.reader.node_id())?;
         Some((
             Elsewhere { part, offset: from, has_records: state.has_records() },
             TargetState::Elsewhere { bounds, node, isolation },
@@ -56,8 +62,8 @@ pub(super) fn redirect(ctx: &Ctx, call: &Call, nodes: &[i32], targets: &[FetchTa
     };
     let moves: Vec<_> = targets.iter().zip(&*states).map(|(target, state)| elsewhere(target, state)).collect();
     let parts: Vec<_> = moves.iter().flatten().map(|(part, _)| *part).collect();
-    if call.peer.state.sent_away.lock().redirects(&parts, ctx.broker.clock().mono_ms()) {
-        ctx.broker.metrics().reads_redirected(parts.len());
+    if call.peer.state.sent_away.lock().redirects(&parts, ctx.reader.clock().mono_ms()) {
+        ctx.reader.metrics().reads_redirected(parts.len());
         states.iter_mut().zip(&moves).for_each(|(state, moved)| *state = moved.map_or(*state, |(_, moved)| moved));
     }
 }

@@ -68,14 +68,14 @@ macro_rules! all {
 pub(super) fn needs(api: Api) -> RequiredRights {
     match api {
         Api::Produce => each(|may| {
-            let (body, catalog) = (may.call.body(), may.ctx.broker.catalog());
+            let (body, catalog) = (may.call.body(), may.reader.catalog());
             let request = produce::read(may.call, &body)?;
             let mut topics = request.topics.iter().map(|topic| produce::named(may.call, topic));
             Ok(produce::authorize(may, &request)
                 .and_then(|()| topics.try_for_each(|topic| topic.authorize(&catalog, may, Write))))
         }),
         Api::Fetch => each(all!(FetchRequest.topics, |may, topic| {
-            Named::of(may.call, &topic.topic, topic.topic_id).authorize(&may.ctx.broker.catalog(), may, Read)
+            Named::of(may.call, &topic.topic, topic.topic_id).authorize(&may.reader.catalog(), may, Read)
         })),
         Api::ListOffsets => each(all!(ListOffsetsRequest.topics, |may, topic| may.topic(Describe, &topic.name))),
         Api::OffsetForLeaderEpoch => each(all!(OffsetForLeaderEpochRequest.topics, |may, topic| {
@@ -98,9 +98,9 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         Api::CreateTopics => {
             each(all!(CreateTopicsRequest.topics, |may, topic| may.cluster_or_topic(Create, &topic.name)))
         }
-        Api::DeleteTopics => {
-            each(of!(DeleteTopicsRequest, |may, request| { delete_topics::authorize_all(may.ctx, may, request) }))
-        }
+        Api::DeleteTopics => each(of!(DeleteTopicsRequest, |may, request| {
+            delete_topics::authorize_all(&may.reader.catalog(), may, request)
+        })),
         Api::CreatePartitions => each(all!(CreatePartitionsRequest.topics, |may, topic| may.topic(Alter, &topic.name))),
         Api::DescribeConfigs => each(all!(DescribeConfigsRequest.resources, |may, one| {
             may.configs(DescribeConfigs, one.resource_type, &one.resource_name)
@@ -150,11 +150,11 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::as_usual::<kafka::OffsetCommitResponse>,
         )
         .and_each(all!(OffsetCommitRequest.topics, |may, topic| {
-            Named::of_offsets(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
+            Named::of_offsets(may.call, &topic.name).authorize(&may.reader.catalog(), may, Read)
         })),
-        Api::OffsetFetch => {
-            each(of!(OffsetFetchRequest, |may, request| { offset_fetch::authorize_all(may.ctx, may.call, request) }))
-        }
+        Api::OffsetFetch => each(of!(OffsetFetchRequest, |may, request| {
+            offset_fetch::authorize_all(&may.reader.catalog(), may, may.call, request)
+        })),
         Api::OffsetDelete => whole(
             of!(OffsetDeleteRequest, |may, request| may.group(Delete, &request.group_id)),
             denied::as_usual::<kafka::OffsetDeleteResponse>,
@@ -178,7 +178,7 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::as_usual::<kafka::ShareFetchResponse>,
         )
         .and_each(|may| {
-            let (topics, catalog) = (share_fetch::decode(may.call)?.topics, may.ctx.broker.catalog());
+            let (topics, catalog) = (share_fetch::decode(may.call)?.topics, may.reader.catalog());
             Ok(topics.iter().try_for_each(|(id, _)| Named::ById(*id).authorize(&catalog, may, Read)))
         }),
         Api::DescribeShareGroupOffsets => each(|may| {
@@ -231,7 +231,7 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::txn_offset_commit,
         )
         .and_each(all!(TxnOffsetCommitRequest.topics, |may, topic| {
-            Named::of_offsets(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
+            Named::of_offsets(may.call, &topic.name).authorize(&may.reader.catalog(), may, Read)
         })),
         Api::EndTxn => whole(
             of!(EndTxnRequest, |may, request| may.transactional_id(Write, &request.transactional_id)),

@@ -14,10 +14,10 @@ use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::OffsetReset;
 use oncelog_engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
-use oncelog_runtime::futures::{first, join_all};
-use oncelog_runtime::log_reads::{Batches, Portion, ReadRange, Reserved};
-use oncelog_runtime::partition::published::Published;
-use oncelog_runtime::readable::{Readable, bounds_at, whole_bounds};
+use oncelog_runtime::owners::partition::published::Published;
+use oncelog_runtime::owners::partition::readable::{Readable, bounds_at, whole_bounds};
+use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved};
+use oncelog_runtime::waiting::futures::{first, join_all};
 use oncelog_wire::share::ShareLimits;
 
 use crate::api::fetch::DOWNLOAD_PAUSE;
@@ -126,7 +126,7 @@ impl<'a> Taker<'a> {
             tokio::select! {
                 biased;
                 () = timeout.as_mut() => return Ok(()),
-                () = broker.stopping() => return Ok(()),
+                () = broker.reader().stopping() => return Ok(()),
                 _ = first(grown) => {}
                 () = tokio::time::sleep(DOWNLOAD_PAUSE), if awaits_download => {}
                 changed = broker.share_view_changed(self.ticket.clone(), Arc::new(view)), if !is_idle => changed?,
@@ -147,13 +147,15 @@ impl<'a> Taker<'a> {
         let (mut opened, mut unloaded) = (Vec::new(), Vec::new());
         for (part, _) in &view.positions {
             let Some((topic, _)) = catalog.part(*part) else { continue };
-            match may_read(topic.name.as_str()).map_or_else(|denied| Some(Err(denied)), |()| broker.readable_now(*part))
+            match may_read(topic.name.as_str())
+                .map_or_else(|denied| Some(Err(denied)), |()| broker.reader().readable_now(*part))
             {
                 Some(readable) => opened.push((*part, readable)),
                 None => unloaded.push(*part),
             }
         }
-        let loaded = join_all(unloaded.iter().map(|part| broker.readable_within(*part, self.max_wait)).collect()).await;
+        let loaded =
+            join_all(unloaded.iter().map(|part| broker.reader().readable_within(*part, self.max_wait)).collect()).await;
         for (part, readable) in opened.into_iter().chain(unloaded.into_iter().zip(loaded)) {
             match readable {
                 Ok(readable) => drop(self.logs.insert(part, Log { watch: readable.watch(), readable })),
@@ -223,7 +225,7 @@ impl<'a> Taker<'a> {
             OffsetReset::Latest => Ok(latest),
             OffsetReset::ByDuration { ms } => {
                 let since_ms = self.ctx.broker.clock().now().wall_ms.saturating_sub(ms).max(0);
-                let found = self.ctx.broker.find_time(readable, since_ms, bounds.log_start..latest).await?;
+                let found = self.ctx.broker.reader().find_time(readable, since_ms, bounds.log_start..latest).await?;
                 Ok(found.map_or(latest, |found| found.offset))
             }
         }
@@ -258,7 +260,9 @@ impl<'a> Taker<'a> {
         let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(false) };
         unread.rotate_left(turn);
         let presence = &self.call.peer.state.presence;
-        let reserved = presence.look_after(self.call.reserve_records(self.ctx, self.max_bytes.min(READ_BYTES))).await;
+        let reserved = presence
+            .look_after(self.call.reserve_records(self.ctx.broker.reader(), self.max_bytes.min(READ_BYTES)))
+            .await;
         let (isolation, records) = (view.settings.isolation, self.allowance.records);
         let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, isolation, records, is_first: true };
         let (mut offers, mut read) = (Vec::new(), Vec::new());
@@ -324,7 +328,7 @@ impl Reader<'_> {
         let Batches { bytes, next_offset } = batches;
         let aborted = match self.isolation {
             Isolation::ReadCommitted if !bytes.is_empty() => {
-                self.ctx.broker.aborted(readable, from, next_offset).await?
+                self.ctx.broker.reader().aborted(readable, from, next_offset).await?
             }
             Isolation::ReadCommitted | Isolation::ReadUncommitted => Vec::new(),
         };
@@ -335,7 +339,13 @@ impl Reader<'_> {
         let describe =
             move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
         let offer = if Offer::takes_long(&bytes) {
-            self.ctx.broker.codec_pool().work(move |_| Some(describe())).await.ok_or(Refusal::KafkaStorageError)??
+            self.ctx
+                .broker
+                .reader()
+                .codec_pool()
+                .work(move |_| Some(describe()))
+                .await
+                .ok_or(Refusal::KafkaStorageError)??
         } else {
             describe()?
         };
@@ -355,14 +365,14 @@ impl Reader<'_> {
         let max_bytes = max_bytes.min(reserved_bytes);
         let mut range = ReadRange { from, limit, max_bytes, at_least_one: true, reserved_bytes };
         loop {
-            let bytes = match self.ctx.broker.read(readable, range).await? {
+            let bytes = match self.ctx.broker.reader().read(readable, range).await? {
                 Portion::Batches(batches) => return Ok(batches),
                 Portion::Larger(_) if !self.is_first => return Ok(Batches { bytes: Bytes::new(), next_offset: from }),
                 Portion::Larger(header) => header.size().unwrap_or(0),
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();
-                self.reserved = self.call.reserve_batch(self.ctx, bytes).await;
+                self.reserved = self.call.reserve_batch(self.ctx.broker.reader(), bytes).await;
             }
             range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }

@@ -4,12 +4,12 @@ use oncelog_engine::Refusal;
 use oncelog_engine::access::samples::acl;
 use oncelog_store::mem_disk::PowerCut;
 
-use crate::access::AccessChange;
-use crate::coordinator::FlushLevel;
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::store::DbMode;
+use crate::messages::AccessChange;
 use crate::messages::{Command, CoordinatorMessage};
+use crate::owners::coordinator::FlushLevel;
 
 fn create(topics: &[&str]) -> Command {
     let acls = topics.iter().map(|topic| acl(&format!("deny a Read topic {topic}"))).collect();

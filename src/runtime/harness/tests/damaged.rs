@@ -13,8 +13,8 @@ use super::ordering::ready;
 use super::retention::small;
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
-use crate::partition::published::Availability;
-use crate::readable::{Readable, bounds, bounds_at, whole_bounds};
+use crate::owners::partition::published::Availability;
+use crate::owners::partition::readable::{Readable, bounds, bounds_at, whole_bounds};
 
 impl Harness {
     fn log_of(&self, part: PartitionId) -> PathBuf {

@@ -12,7 +12,7 @@ use crate::harness::build::HarnessOptions;
 use crate::harness::requests::id;
 use crate::harness::store::DbMode;
 use crate::messages::{Outgoing, PartitionMessage};
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: DiskFault) {
     let dir = harness.log_dir(part).display().to_string();

@@ -13,7 +13,7 @@ use super::retention::{ALL_OLD, small};
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::store::DbMode;
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 /// Returns a harness with a disk reserve.
 fn with_reserve(journal_bytes: u64) -> (Harness, PartitionId, PartitionId, Producer) {

@@ -16,7 +16,7 @@ use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::requests::group;
 use crate::messages::{Command, PartitionMessage};
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 /// Values of `journal_bytes`: with a journal and without.
 pub(super) const JOURNALS: [u64; 2] = [1 << 20, 0];

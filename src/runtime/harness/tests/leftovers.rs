@@ -17,8 +17,8 @@ use crate::harness::build::{HarnessOptions, part_settings, source};
 use crate::harness::store::FakeDb;
 use crate::harness::{Db, Harness};
 use crate::messages::{Outgoing, PartitionMessage};
-use crate::partition::published::Availability;
-use crate::partitions::Partitions;
+use crate::owners::partition::published::Availability;
+use crate::scheduler::partitions::Partitions;
 
 /// Differs from the topic ids that the harness generates.
 const AGAIN: TopicId = TopicId([9; 16]);

@@ -12,12 +12,12 @@ use oncelog_store::mem_disk::PowerCut;
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::damage::Damages;
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::invariants::{all_idle, nothing_hangs};
 use crate::messages::Reply;
-use crate::partition::published::Availability;
+use crate::owners::damage::Damages;
+use crate::owners::partition::published::Availability;
 
 /// Returns a harness with a transaction of `a` that has written to both partitions.
 fn with_open_transaction(options: HarnessOptions) -> (Harness, PartitionId, PartitionId, Producer) {

@@ -10,7 +10,7 @@ use oncelog_store::log::{LogRead, ReadMode};
 use super::damaged::aborting;
 use super::retention::small;
 use crate::harness::Harness;
-use crate::readable::{ReadFailure, Readable};
+use crate::owners::partition::readable::{ReadFailure, Readable};
 
 impl Harness {
     fn readable(&self, part: PartitionId) -> Readable {

@@ -14,7 +14,7 @@ use super::ordering::ready;
 use crate::harness::Harness;
 use crate::harness::build::{HarnessOptions, log_config};
 use crate::messages::{Outgoing, PartitionMessage, Reply};
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 /// A producer without a transactional id.
 const PLAIN: Producer = Producer { id: 4_000, epoch: 0 };

@@ -13,7 +13,7 @@ use oncelog_store::names::THIS_BOOT;
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use crate::harness::Harness;
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 #[derive(Debug, Clone, Copy)]
 enum Step {

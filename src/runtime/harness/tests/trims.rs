@@ -14,7 +14,7 @@ use super::retention::{ALL_OLD, small};
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::store::DbMode;
-use crate::partition::published::Availability;
+use crate::owners::partition::published::Availability;
 
 /// Checks that the log has the old start or the new one, all records from there on, and the producer's sequence.
 fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {

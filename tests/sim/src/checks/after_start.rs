@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use oncelog_engine::{Offset, Outcome, PartitionId};
 use oncelog_runtime::harness::Harness;
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 
 use crate::history::History;
 

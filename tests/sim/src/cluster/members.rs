@@ -13,9 +13,9 @@ use oncelog_config::Config;
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::{Now, Outcome, SortedSet};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::access::AccessChange;
 use oncelog_runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
 use oncelog_runtime::harness::Harness;
+use oncelog_runtime::messages::AccessChange;
 use oncelog_runtime::messages::{Command, Reply};
 use oncelog_store::StoreError;
 

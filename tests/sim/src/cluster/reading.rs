@@ -9,8 +9,8 @@ use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::cluster::{LogFollower, Membership, Opened, Opening};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
-use oncelog_runtime::partition::published::{Availability, Published, SharedPartition};
-use oncelog_runtime::readable::bounds;
+use oncelog_runtime::owners::partition::published::{Availability, Published, SharedPartition};
+use oncelog_runtime::owners::partition::readable::bounds;
 use oncelog_store::StoreError;
 use oncelog_store::log::ReadMode;
 

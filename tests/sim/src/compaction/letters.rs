@@ -14,10 +14,10 @@ use oncelog_engine::catalog::{CreateTopic, ResourceKind};
 use oncelog_engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::broker::Batch;
-use oncelog_runtime::courier::{Courier, Post};
+use oncelog_runtime::dead_letters::{Courier, Post};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 
 use super::Records;
 use crate::dice::Dice;

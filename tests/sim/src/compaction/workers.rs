@@ -21,7 +21,7 @@ use oncelog_engine::group::share::{
 use oncelog_engine::{Offset, PartitionId, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply, ShareCommand, ShareReply};
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::log::ReadMode;
 
 use super::{Records, Totals};

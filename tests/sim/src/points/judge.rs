@@ -6,7 +6,7 @@ use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
 use oncelog_runtime::harness::invariants::{all_idle, nothing_hangs, nothing_twice};
 use oncelog_runtime::harness::requests::at;
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 
 use super::play::Play;
 use super::script::{Attempt, GROUP};

@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::path::PathBuf;
 
 use oncelog_engine::{Refusal, ReplyTo};
-use oncelog_runtime::coordinator::Coordinator;
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::invariants::ReaderHistory;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::Reply;
+use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
 use oncelog_store::mem_disk::MemDisk;
 

@@ -13,7 +13,7 @@ use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, T
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::{at, committed_of, split};
 use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
-use oncelog_runtime::partition::published::Availability;
+use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
 use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
 

@@ -84,7 +84,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
     let socket = Arc::new(Socket { is_closed, looks: AtomicUsize::new(0) });
     call.peer.state.presence.watch(Arc::<Socket>::downgrade(&socket));
 
-    let pool = ctx.broker.codec_pool();
+    let pool = ctx.broker.reader().codec_pool();
     let position = pool.enqueue(call.peer.connection, wait == Wait::EarlierBatch);
     let earlier = match &position {
         Some(position) => Some(position.turn().await),

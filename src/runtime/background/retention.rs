@@ -1,0 +1,111 @@
+//! The retention thread. It periodically sends `ApplyRetention` to partitions that seem to have expired segments.
+//!
+//! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
+//! wakes idle partitions. The owner decides what to delete when it handles the message.
+//!
+//! The thread also closes the sealed segments that readers have opened, and lets verified batches and idle producers expire.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+
+use crate::waiting::sleeper::SweepMessage;
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::log::Retention;
+use oncelog_engine::{Now, PartitionId};
+use oncelog_store::StoreError;
+use oncelog_store::log::{LogReader, may_expire};
+
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::owners::partition::published::Availability;
+use crate::scheduler::router::Router;
+
+/// How long a sealed segment stays open at most after its last read. Without this, a broker with many segments would
+/// reach its limit of open files and stay there, unable to write a marker that needs a new file.
+const CLOSE_INTERVAL_MS: i64 = 5_000;
+
+/// How long verified batches are sent without another check at most. A page that another program has loaded from the
+/// device meanwhile looks like the one that was verified.
+const FORGET_INTERVAL_MS: i64 = 60_000;
+
+/// Checks all partitions of topics with a retention limit. The only error is `Broken`.
+pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), StoreError> {
+    for topic in router.catalog().iter() {
+        let Some(retention) = Retention::of(&topic.settings.in_effect(levels)) else { continue };
+        for part in &topic.parts {
+            let expired = match has_expired(router, *part, &retention, now) {
+                Ok(expired) => expired,
+                Err(error @ StoreError::Broken(_)) => return Err(error),
+                Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
+                    tracing::warn!(part = part.0, %error, "retention cannot find the expired segments and will retry");
+                    false
+                }
+            };
+            if expired {
+                router.deliver(Outgoing::Partition(*part, PartitionMessage::ApplyRetention));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn has_expired(router: &Router, part: PartitionId, retention: &Retention, now: Now) -> Result<bool, StoreError> {
+    let Some(slot) = router.partitions.slot(part) else { return Ok(false) };
+    let view = slot.shared.published();
+    match view.availability {
+        Availability::Open => match slot.shared.reader() {
+            Some(reader) => reader
+                .expired(retention, view.last_stable, view.high_watermark, now.wall_ms)
+                .map(|expired| expired.is_some()),
+            None => Ok(false),
+        },
+        Availability::Unloaded => match router.partitions.unopened(&slot) {
+            Some(source) => may_expire(&*source.disk, &source.dir, retention, now.wall_ms),
+            None => Ok(false),
+        },
+        Availability::Damaged | Availability::Gone => Ok(false),
+    }
+}
+
+/// Sweeps after every `interval_ms` and on request, until it receives `Stop`.
+pub fn drive(
+    messages: &Receiver<SweepMessage>,
+    levels: &BrokerLevels,
+    interval_ms: i64,
+    clock: &Clock,
+    router: &Router,
+) {
+    let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
+    let mut forget_mono_ms = clock.now().mono_ms.saturating_add(FORGET_INTERVAL_MS);
+    let mut expired_mono_ms = clock.now().mono_ms;
+    loop {
+        let message = match clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS))) {
+            Some(wait) => messages.recv_timeout(wait),
+            None => messages.recv().map_err(RecvTimeoutError::from),
+        };
+        match message {
+            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return,
+            Ok(SweepMessage::Now) => due_mono_ms = clock.now().mono_ms,
+            Ok(SweepMessage::Wake) | Err(RecvTimeoutError::Timeout) => {}
+        }
+        let readers: Vec<_> =
+            router.partitions.all().into_iter().filter_map(|(_, slot)| slot.shared.reader()).collect();
+        readers.iter().for_each(LogReader::close_sealed_files);
+        let now = clock.now();
+        if now.mono_ms >= forget_mono_ms {
+            readers.iter().for_each(LogReader::forget_checks);
+            forget_mono_ms = now.mono_ms.saturating_add(FORGET_INTERVAL_MS);
+        }
+        drop(readers);
+        if router.partitions.expire_producers(now.mono_ms.saturating_sub(expired_mono_ms), router) {
+            expired_mono_ms = now.mono_ms;
+        }
+        if now.mono_ms < due_mono_ms {
+            continue;
+        }
+        if let Err(error) = sweep(router, levels, now) {
+            router.broken(&error);
+            return;
+        }
+        due_mono_ms = now.mono_ms.saturating_add(interval_ms);
+    }
+}

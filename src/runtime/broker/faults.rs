@@ -1,0 +1,47 @@
+//! The [`Broker`] methods of fault injection.
+
+use crate::broker::{Broker, expect_reply, new_topic_id};
+use crate::messages::CoordinatorFault;
+use crate::messages::{Command, Reply};
+use crate::owners::faults::ActiveFault;
+use crate::owners::faults::Faults;
+use oncelog_engine::catalog::TopicPlan;
+use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::{Refusal, TransactionalId};
+use std::sync::Arc;
+
+impl Broker {
+    /// Returns `None` unless fault injection is enabled.
+    pub fn faults(&self) -> Option<&Arc<Faults>> {
+        self.faults.as_ref()
+    }
+
+    pub fn simulates_full_disk(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
+    }
+
+    /// Aborts an open transaction as its timeout would. Waits and fails like [`Broker::abort_txn`].
+    pub async fn time_out_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
+        self.request(Command::Fault(CoordinatorFault::TimeOut(id))).await.map(drop)
+    }
+
+    /// Removes one fault, or all for `None`, and releases the markers that they held back.
+    pub async fn remove_faults(&self, number: Option<u64>) -> Result<Vec<ActiveFault>, Refusal> {
+        let Some(faults) = &self.faults else { return Ok(Vec::new()) };
+        let removed = faults.remove(number, self.clock().now());
+        let held: Vec<u64> = removed.iter().filter_map(|active| active.held).collect();
+        if !held.is_empty() {
+            self.request(Command::Fault(CoordinatorFault::ReleaseMarkers(held))).await?;
+        }
+        Ok(removed)
+    }
+
+    /// Deletes all topics, groups, offsets, open transactions and faults, and creates the `declared` topics in the same
+    /// commit. The commit is on disk when this returns. Log files are removed later.
+    pub async fn reset(&self, declared: Vec<(String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
+        self.remove_faults(None).await?;
+        let with_ids = declared.into_iter().map(|(name, planned)| (new_topic_id(), name, planned)).collect();
+        let reset = Command::Fault(CoordinatorFault::Reset(with_ids));
+        Ok(*expect_reply!(Reply::Reset, self.request(reset).await?)?)
+    }
+}

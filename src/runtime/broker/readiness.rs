@@ -1,0 +1,28 @@
+//! Collects the reasons for which the broker is not ready.
+
+use crate::broker::Broker;
+use crate::cluster::Leadership;
+use crate::events::readiness::Readiness;
+use oncelog_store::log::repair::repair_advice;
+
+impl Broker {
+    pub fn readiness(&self) -> Readiness {
+        let router = self.router();
+        let mut reasons = router.partitions.damages().reasons();
+        reasons.extend((!reasons.is_empty()).then(|| repair_advice(self.leadership().is_some()).to_owned()));
+        reasons.extend(router.failure().map(str::to_owned));
+        reasons.extend(
+            router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),
+        );
+        reasons.extend(self.leadership().and_then(Leadership::outage));
+        // Low disk space is only a warning, because the broker still serves everything except new records.
+        let ready = reasons.is_empty();
+        reasons.extend(router.partitions.damages().warning());
+        reasons.extend(router.partitions.space().alarms());
+        reasons.extend(self.leadership().into_iter().flat_map(Leadership::alarms));
+        if self.simulates_full_disk() {
+            reasons.push("a full disk is simulated by an injected fault (/v1/faults)".to_owned());
+        }
+        Readiness { ready, reasons }
+    }
+}

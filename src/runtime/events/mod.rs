@@ -1,0 +1,348 @@
+//! The event stream. An owner calls [`Events::emit`] once at each point of a transaction's life, and for a few other
+//! things that operators need to know. No decision depends on an event.
+//!
+//! The stream has four readers, which run on the emitting thread:
+//!
+//! - Metrics, including the phase timing: `events/metrics.rs`.
+//! - Log lines: `Events::log` in this file.
+//! - Traces, if enabled: [`TxnTracer`], implemented in `telemetry`.
+//! - The console's history, if enabled: [`History`].
+
+pub mod compaction;
+pub mod fencing;
+pub mod history;
+mod metrics;
+pub mod readiness;
+pub mod warnings;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use oncelog_config::Durability;
+use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::group::share::letters::Origin;
+use oncelog_engine::group::share::{Cause, DeadRun, Tally};
+use oncelog_engine::group::{Departure, DepartureReason};
+use oncelog_engine::txn::end::{EndCause, PendingMarkers};
+use oncelog_engine::txn::{Addition, Ongoing};
+use oncelog_engine::{
+    GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId,
+};
+use oncelog_metrics::{Metrics, PreviousClient, SequenceError};
+
+use crate::events::fencing::{ConnectedClients, Fencing, FencingLog};
+use crate::events::history::History;
+use crate::events::warnings::WarningLog;
+use crate::messages::MarkerStatus;
+
+/// The limit on groups for which unguarded offsets are logged.
+const MAX_UNGUARDED_LOGGED: usize = 1_000;
+/// The limit on partitions that [`Event::Decided`] names.
+pub const MAX_NAMED_PARTITIONS: usize = 256;
+
+/// Something that has happened in an owner. The variants up to `Finished` are a transaction's life, in order.
+///
+/// A transaction is identified by its `number` up to the decision, and by its `decision_id` afterwards. Variants that
+/// are queued until a commit own their data, and the others borrow it.
+#[derive(Debug, Clone)]
+pub enum Event<'a> {
+    /// A transaction's first addition is stored. Emitted only if [`Events::is_recorded`].
+    Begun { number: u64, id: TransactionalId, producer: Producer, now: Now },
+    /// Partitions, a group or offsets of a group were added. Emitted only if [`Events::has_history`].
+    Added { producer: Producer, addition: Addition, offsets: Box<[(PartitionId, Offset)]> },
+    /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
+    BatchesAppended { part: PartitionId, batches: &'a [Header] },
+    /// A seal round has started, or a request that fences the producer has joined it.
+    EndRequested { number: u64, outcome: Outcome, cause: EndCause },
+    /// All of the transaction's records in this partition are on disk, or the partition was deleted.
+    Sealed { number: u64, part: PartitionId },
+    /// The seal round led to no decision, because the disk was full or the transaction was no longer open.
+    SealRoundAbandoned { number: u64 },
+    /// The decision is stored, but may not be flushed yet. `named` is empty unless the transaction is traced.
+    Decided { id: &'a TransactionalId, decision: Decision, named: &'a [NamedPartition] },
+    /// A partition has received the request for its marker.
+    MarkerRequested { decision_id: u64, part: PartitionId },
+    /// The marker is in the partition's file.
+    MarkerAppended { decision_id: u64, part: PartitionId },
+    /// The coordinator has received a marker's result. `pending` is the decision's state before this report.
+    MarkerReported { decision_id: u64, part: PartitionId, result: MarkerStatus, pending: Option<&'a PendingMarkers> },
+    /// The transaction is over for its producer, and the id is free.
+    Completed { decision_id: u64, now: Now },
+    /// No marker is in progress any more. `all_synced` is false if one was deferred for a damaged partition.
+    Finished { number: u64, decision_id: u64, all_synced: bool, now: Now },
+
+    /// A transaction was open at startup. This takes the place of `Begun`.
+    FoundOpen { id: &'a TransactionalId, producer: Producer, ongoing: &'a Ongoing },
+    /// Startup could not complete a decision of an earlier process.
+    FoundDecided { decision_id: u64, pending: &'a PendingMarkers },
+    /// Startup has completed a decision of an earlier process.
+    CompletedAtStartup { outcome: Outcome },
+    /// A reset has deleted an open transaction. Traces and the history show it as an operator's abort.
+    Discarded { number: u64 },
+    /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
+    Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
+    /// A log held an open transaction unknown to the coordinator. With relaxed durability a power cut can cause this.
+    Orphan { producer: Producer, part: PartitionId, durability: Durability },
+    /// An operator's marker ended a transaction unknown to the coordinator.
+    EndedByAdminMarker { producer: Producer, part: PartitionId },
+    /// An operator's marker was refused because its coordinator epoch is outdated (T-407).
+    StaleCoordinator { producer: Producer, part: PartitionId, coordinator_epoch: i32 },
+    /// A transaction staged offsets for a group with members, without the group's generation.
+    UnguardedOffsets { id: TransactionalId, group: GroupId },
+    /// An idle transactional id was removed.
+    IdExpired { id: TransactionalId },
+    /// A member left its group or was removed from it.
+    MemberLost { group: GroupId, departure: Departure },
+    /// Records of a share group were acknowledged or taken back.
+    DeliveriesEnded { tally: Tally },
+    /// Records that a share group has given up are in its dead-letter topic, or are dropped.
+    GivenUp(Box<(Origin, Buried)>),
+}
+
+/// A stored decision to commit or abort transaction `number`.
+#[derive(Debug, Clone, Copy)]
+pub struct Decision {
+    pub number: u64,
+    /// `None` if no marker is needed. The transaction is then finished, and no further event follows.
+    pub decision_id: Option<u64>,
+    pub outcome: Outcome,
+    pub cause: EndCause,
+    pub partitions: usize,
+    /// The time from the transaction's beginning to the decision.
+    pub open_ms: i64,
+    /// The time from the first request to end the transaction to the decision.
+    pub sealing_ms: i64,
+    pub now: Now,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamedPartition {
+    pub part: PartitionId,
+    pub topic: TopicName,
+    pub index: i32,
+}
+
+/// Builds traces of transactions. Owners call it in the middle of their turns, so it must not block.
+pub trait TxnTracer: Send + Sync {
+    fn record(&self, event: &Event<'_>);
+
+    /// Whether transaction `number` is being traced.
+    fn is_traced(&self, number: u64) -> bool;
+
+    /// Returns the trace id of the id's latest transaction for log lines, while that trace is open.
+    fn trace_id(&self, id: &TransactionalId) -> Option<String>;
+}
+
+/// The readers of the event stream. All clones share them.
+#[derive(Clone)]
+pub struct Events {
+    metrics: Arc<Metrics>,
+    timers: Arc<metrics::PhaseTimers>,
+    warnings: Arc<WarningLog>,
+    fencings: Arc<FencingLog>,
+    tracer: Option<Arc<dyn TxnTracer>>,
+    history: Option<Arc<History>>,
+    /// The groups whose unguarded offsets have been logged. Each is logged once.
+    unguarded: Arc<Mutex<SortedSet<GroupId>>>,
+}
+
+impl Events {
+    pub fn new(metrics: Arc<Metrics>) -> Self {
+        let (timers, warnings, fencings, unguarded) = Default::default();
+        Self { metrics, timers, warnings, fencings, tracer: None, history: None, unguarded }
+    }
+
+    /// Uses a registry of connections that is older than the broker, because a follower has clients already.
+    #[must_use]
+    pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
+        Self { fencings: Arc::new(FencingLog::of(connected)), ..self }
+    }
+
+    #[must_use]
+    pub fn with_tracer(self, tracer: Option<Arc<dyn TxnTracer>>) -> Self {
+        Self { tracer, ..self }
+    }
+
+    #[must_use]
+    pub fn with_history(self, history: Option<Arc<History>>) -> Self {
+        Self { history, ..self }
+    }
+
+    /// Passes an event to every reader. It is part of each caller, where only the code for that kind of event remains.
+    #[inline(always)]
+    pub fn emit(&self, event: &Event<'_>) {
+        metrics::record(&self.metrics, &self.timers, event);
+        // A log line looks up its trace id, so it must be written before the event closes that trace.
+        self.log(event);
+        if let Some(tracer) = &self.tracer {
+            tracer.record(event);
+        }
+        if let Some(history) = &self.history {
+            history.record(event);
+        }
+    }
+
+    pub fn has_tracer(&self) -> bool {
+        self.tracer.is_some()
+    }
+
+    /// Whether the console's history is kept.
+    pub fn has_history(&self) -> bool {
+        self.history.is_some()
+    }
+
+    /// Whether traces or the history are kept. If not, owners skip the work that only those need.
+    pub fn is_recorded(&self) -> bool {
+        self.tracer.is_some() || self.history.is_some()
+    }
+
+    pub fn is_traced(&self, number: u64) -> bool {
+        self.tracer.as_ref().is_some_and(|tracer| tracer.is_traced(number))
+    }
+
+    pub fn metrics(&self) -> &Arc<Metrics> {
+        &self.metrics
+    }
+
+    pub fn warnings(&self) -> &WarningLog {
+        &self.warnings
+    }
+
+    pub fn connected(&self) -> Arc<ConnectedClients> {
+        Arc::clone(&self.fencings.connected)
+    }
+
+    /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
+    pub fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
+        self.fencings.previous(fencing)
+    }
+
+    pub fn count_refused_batch(&self, refusal: Refusal) {
+        sequence_error(refusal).into_iter().for_each(|error| self.metrics.sequence_error(error));
+    }
+
+    /// Logs how many fencing lines the rate limit has suppressed. Call it periodically.
+    pub fn log_suppressed(&self, now: Now) {
+        self.fencings.log_suppressed(now);
+    }
+
+    #[inline(never)]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+    fn log(&self, event: &Event<'_>) {
+        match event {
+            Event::Decided { id, decision, .. } if decision.cause != EndCause::Client => {
+                let (Decision { outcome, cause, open_ms, .. }, trace_id) = (decision, self.trace_id(id));
+                tracing::info!(
+                    transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id,
+                    "transaction ended by the broker"
+                );
+            }
+            Event::MarkerReported { result: MarkerStatus::Failed(refusal), pending: Some(pending), .. } => {
+                let trace_id = self.trace_id(&pending.id);
+                tracing::warn!(
+                    transactional_id = ?pending.id.as_str(), error = %refusal, trace_id,
+                    "commit or abort marker not written, trying again: the transaction stays committed or aborted"
+                );
+            }
+            Event::Fenced { fencing, previous } => {
+                self.fencings.log(fencing, *previous, self.trace_id(&fencing.id).as_deref());
+            }
+            Event::Orphan { producer, part, .. } => tracing::error!(
+                producer_id = producer.id,
+                epoch = producer.epoch,
+                part = part.0,
+                "open transaction without an owner found in a log; closed with an abort marker"
+            ),
+            Event::EndedByAdminMarker { producer, part } => {
+                let (producer_id, epoch) = (producer.id, producer.epoch);
+                tracing::warn!(producer_id, epoch, part = part.0, "open transaction ended by an operator's marker");
+            }
+            Event::StaleCoordinator { producer, part, coordinator_epoch } => {
+                let (producer_id, epoch, part) = (producer.id, producer.epoch, part.0);
+                tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
+            }
+            Event::UnguardedOffsets { id, group } => self.log_unguarded(id, group),
+            Event::IdExpired { id } => {
+                tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
+            }
+            Event::MemberLost { group, departure } => log_member_lost(group, departure),
+            Event::GivenUp(given_up) => log_dropped(&given_up.0, &given_up.1),
+            _ => {}
+        }
+    }
+
+    fn log_unguarded(&self, id: &TransactionalId, group: &GroupId) {
+        let mut logged = self.unguarded.lock();
+        if logged.len() >= MAX_UNGUARDED_LOGGED || !logged.insert(group.clone()) {
+            return;
+        }
+        tracing::warn!(
+            transactional_id = ?id.as_str(), group = ?group.as_str(),
+            "a transaction commits offsets of a group that has members, without the group's generation: an instance \
+             that has lost its partitions is not stopped from committing for them, and records can count twice. Send \
+             the consumer's group metadata with the offsets, or use one transactional.id for each input partition"
+        );
+    }
+
+    fn trace_id(&self, id: &TransactionalId) -> Option<String> {
+        self.tracer.as_ref().and_then(|tracer| tracer.trace_id(id))
+    }
+}
+
+/// A member that leaves is routine. One that is removed gets a warning, because it may have half-processed records.
+fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
+    let (group, member_id) = (group.as_str(), member.id.as_str());
+    let (client_id, host) = (&*member.client_id, member.client_host.trim_start_matches('/'));
+    match why {
+        DepartureReason::Left(reason) => tracing::info!(
+            ?group,
+            ?member_id,
+            ?client_id,
+            host,
+            reason = reason.as_deref(),
+            members_left,
+            "a member left its group"
+        ),
+        DepartureReason::SessionTimedOut
+        | DepartureReason::DidNotRejoin
+        | DepartureReason::DidNotSync
+        | DepartureReason::DidNotRevoke
+        | DepartureReason::GroupFull => {
+            tracing::warn!(?group, ?member_id, ?client_id, host, ?why, silent_ms, members_left, "a group lost a member")
+        }
+    }
+}
+
+/// This line is the only trace of the records, so it has no rate limit of its own.
+fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, dropped }: &Buried) {
+    let Some(why) = dropped else { return };
+    let (group, topic) = (group.as_str(), topic.as_str());
+    for cause in [Cause::Rejected, Cause::Exhausted] {
+        let runs: Vec<DeadRun> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
+        let range = |run: &DeadRun| match (run.offsets.start, run.offsets.end - 1) {
+            (first, last) if first == last => first.to_string(),
+            (first, last) => format!("{first}-{last}"),
+        };
+        if !runs.is_empty() {
+            let (records, offsets) = (DeadRun::records(&runs), runs.iter().map(range).collect::<Vec<_>>().join(","));
+            tracing::warn!(
+                ?group, topic, partition, %offsets, records, cause = cause.name(),
+                "a share group gave up on records, and they have no dead letters because {why}"
+            );
+        }
+    }
+}
+
+/// Returns the metric label for a batch that was refused because of its sequence, epoch or transaction.
+pub fn sequence_error(refusal: Refusal) -> Option<SequenceError> {
+    const NAMES: [(Refusal, SequenceError); 5] = [
+        (Refusal::OutOfOrderSequence, SequenceError::OutOfOrder),
+        (Refusal::InvalidProducerEpoch, SequenceError::InvalidEpoch),
+        (Refusal::InvalidProducerIdMapping, SequenceError::UnknownProducer),
+        (Refusal::InvalidTxnState, SequenceError::InvalidTxnState),
+        (Refusal::ConcurrentTransactions, SequenceError::Concurrent),
+    ];
+    NAMES.iter().find(|(name, _)| *name == refusal).map(|(_, error)| *error)
+}

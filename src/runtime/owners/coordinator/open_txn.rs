@@ -1,0 +1,320 @@
+//! A producer's requests before EndTxn: taking a transactional id, adding partitions and staging offsets.
+//!
+//! A partition accepts a transactional batch only with a *grant*, which `add_to_txn` sends. A Produce that finds no
+//! grant comes to `verify_partition`, which is the usual source of INVALID_TXN_STATE.
+
+use std::sync::Arc;
+
+use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
+use oncelog_engine::coordinator::transactions::{AddedPartitions, InitOutcome};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::partition::{Grant, TxnProtocol};
+use oncelog_engine::txn::end::EndCause;
+use oncelog_engine::txn::init::{InitRequest, check_timeout};
+use oncelog_engine::txn::{Addition, Txn, TxnClaim};
+use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use oncelog_metrics::FencingReason;
+
+use super::end_txn::EndRequest;
+use super::{Coordinator, CoordinatorTurn, Effects, FlushLevel};
+use crate::events::Event;
+use crate::events::fencing::Fencing;
+use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets};
+
+impl Coordinator {
+    /// InitProducerId with a transactional id. An open transaction is aborted first, and the client is told to retry.
+    pub(super) fn init_producer(
+        &mut self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        id: &TransactionalId,
+        init: InitRequest,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let named = if id.is_empty() { Err(Refusal::InvalidRequest) } else { Ok(()) };
+        let max_timeout_ms = i32::try_from(self.settings.config.transactions.max_timeout_ms).unwrap_or(i32::MAX);
+        if let Err(refusal) = named.and_then(|()| check_timeout(init.timeout_ms, max_timeout_ms)) {
+            effects.reply(to, Reply::Refused(refusal));
+            return;
+        }
+        let old = self.state.txns.get(id).map(|txn| txn.producer);
+        match self.state.init_producer(id, init, now) {
+            Ok(InitOutcome::Ready(new)) => {
+                self.record_new_producer(command, init, TxnClaim { id, producer: new }, old, now, effects);
+                effects.reply(to, Reply::Producer(new));
+            }
+            Ok(InitOutcome::AbortFirst { number }) => {
+                let client = client_of(command).cloned();
+                let mut resolution = self.abort_for(EndCause::NewOwner);
+                if init.expected.is_some() {
+                    // The producer is aborting its own transaction, and will retry with the same epoch (T-144).
+                    resolution.protocol = self.settings.config.transactions.protocol();
+                }
+                self.request_end(id, number, EndRequest { caller: None, resolution, client }, effects);
+                effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
+            }
+            Err(Refusal::ConcurrentTransactions) => self.wait(to, command, id, now, effects),
+            Err(refusal) => {
+                if let Some(producer) = init.expected.filter(|producer| self.state.is_from_before_restore(*producer)) {
+                    self.report_stale_producer(command, TxnClaim { id, producer }, refusal, now, effects);
+                }
+                effects.reply(to, Reply::Refused(refusal));
+            }
+        }
+    }
+
+    /// AddPartitionsToTxn and AddOffsetsToTxn. The first addition begins the transaction.
+    pub(super) fn add_to_txn(
+        &mut self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        claimed: TxnClaim<'_>,
+        addition: &Addition,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let id = claimed.id;
+        if self.is_ending(id) {
+            self.wait(to, command, id, now, effects);
+            return;
+        }
+        match self.add(command, claimed, addition, now, effects) {
+            Ok(granted) => {
+                self.first_unflushed.extend(granted.first_ever.iter().copied());
+                // Startup looks for open transactions only in partitions that are flagged as transactional. The flag
+                // must therefore be on disk before any grant is sent, even if another request set it. Holding the reply
+                // also keeps a repeated request behind the grants of the first one.
+                let waits = !self.first_unflushed.is_empty()
+                    && addition.parts().any(|part| self.first_unflushed.contains(part));
+                let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
+                for part in granted.parts.iter().filter(|part| self.may_grant(**part)) {
+                    outbox.push(grant(claimed, granted.number, granted.started_wall_ms, *part));
+                }
+                // A cluster's cache does not survive a kill, so there the client waits until the row is confirmed.
+                let is_held = self.settings.config.cluster.is_enabled
+                    && matches!(**command, Command::Add { is_implicit: false, .. })
+                    && !is_in(Bug::AdditionNotConfirmed);
+                if is_held || waits { &mut effects.held } else { &mut effects.at_once }
+                    .push(Outgoing::Reply(to, Reply::Done));
+                if !granted.first_ever.is_empty() {
+                    effects.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(granted.first_ever)));
+                }
+            }
+            Err(refusal) => {
+                self.report_stale_producer(command, claimed, refusal, now, effects);
+                effects.reply(to, Reply::Refused(refusal));
+            }
+        }
+    }
+
+    /// Adds partitions or a group to the state, and reports that. The caller sends the grants and the reply.
+    pub(super) fn add(
+        &mut self,
+        command: &Command,
+        claimed: TxnClaim<'_>,
+        addition: &Addition,
+        now: Now,
+        effects: &mut Effects,
+    ) -> Result<AddedPartitions, Refusal> {
+        let TxnClaim { id, producer } = claimed;
+        let added = self.state.add_to_txn(claimed, addition, now)?;
+        client_of(command).into_iter().for_each(|client| self.state.record_client(id, client, now));
+        if added.begins && self.events.is_recorded() {
+            effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
+        }
+        if self.events.has_history() {
+            effects.emit(Event::Added { producer, addition: addition.clone(), offsets: Box::default() });
+        }
+        Ok(added)
+    }
+
+    /// Handles a transactional Produce for which the partition has no grant. If the partition is in the producer's open
+    /// transaction, the grant is sent again. If it is not, the Produce gets INVALID_TXN_STATE.
+    pub(super) fn verify_partition(
+        &self,
+        to: ReplyTo,
+        command: &Command,
+        claimed: TxnClaim<'_>,
+        part: PartitionId,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        match self.state.verify_partition(claimed, part) {
+            Ok(_) if self.is_ending(claimed.id) || !self.may_grant(part) => {
+                effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
+            }
+            Ok(number) => {
+                let waits = self.first_unflushed.contains(&part);
+                let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
+                let open = self.state.txns.get(claimed.id).and_then(Txn::ongoing);
+                outbox.push(grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
+                outbox.push(Outgoing::Reply(to, Reply::Done));
+            }
+            Err(refusal) => {
+                if self.state.is_from_before_restore(claimed.producer) {
+                    self.report_stale_producer(command, claimed, refusal, now, effects);
+                }
+                effects.reply(to, Reply::Refused(refusal));
+            }
+        }
+    }
+
+    fn may_grant(&self, part: PartitionId) -> bool {
+        self.unretired.is_empty() || self.unretired.range((part, 0)..=(part, u64::MAX)).next().is_none()
+    }
+
+    /// Lets the partition have grants again once the retirement of its last such marker is on disk.
+    pub(super) fn on_retired(&mut self, part: PartitionId, decision_id: u64, turn: &mut CoordinatorTurn) {
+        if self.unretired.remove(&(part, decision_id)) && self.may_grant(part) {
+            self.first_unflushed.insert(part);
+            turn.needs = FlushLevel::Disk;
+            turn.held.push(Outgoing::Coordinator(CoordinatorMessage::FirstFlushed(vec![part])));
+        }
+    }
+
+    /// TxnOffsetCommit. The producer is checked first, so a fenced producer gets that error rather than being told to
+    /// retry (T-222, T-607c).
+    pub(super) fn stage_offsets(
+        &mut self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        stage: &StageOffsets,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let StageOffsets { id, producer, group, claim, offsets, .. } = stage;
+        let owned = self.state.txn(id).and_then(|txn| txn.check_producer(*producer));
+        if owned.is_ok() && self.is_ending(id) {
+            self.wait(to, command, id, now, effects);
+            return;
+        }
+        let claimed = TxnClaim { id, producer: *producer };
+        let added = owned.and_then(|()| match stage.protocol {
+            TxnProtocol::Classic => Ok(()),
+            TxnProtocol::EpochPerTransaction => {
+                self.add(command, claimed, &Addition::Group(group.clone()), now, effects).map(drop)
+            }
+        });
+        let staged = added.and_then(|()| self.state.stage_for_group(claimed, group, claim, offsets.clone(), now));
+        match staged {
+            Err(refusal) => self.report_stale_producer(command, claimed, refusal, now, effects),
+            Ok(()) if self.state.is_unguarded(group, claim) => {
+                effects.emit(Event::UnguardedOffsets { id: id.clone(), group: group.clone() });
+            }
+            Ok(()) => {}
+        }
+        if staged.is_ok() && self.events.has_history() {
+            let addition = Addition::Group(group.clone());
+            let offsets = offsets.iter().map(|(part, position)| (*part, position.offset)).collect();
+            effects.emit(Event::Added { producer: *producer, addition, offsets });
+        }
+        effects.reply_result(to, staged);
+    }
+
+    /// Records the client that took an id with no open transaction. A producer that sends its current epoch is
+    /// recovering, so it does not count as a takeover.
+    fn record_new_producer(
+        &mut self,
+        command: &Command,
+        init: InitRequest,
+        TxnClaim { id, producer: new }: TxnClaim<'_>,
+        old: Option<Producer>,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let Some(client) = client_of(command) else { return self.state.record_fenced(id) };
+        if init.expected.is_some() {
+            return self.state.record_client(id, client, now);
+        }
+        let before = self.state.record_takeover(id, client, now);
+        if let (Some(old), Some(before)) = (old, before) {
+            let (id, reason) = (id.clone(), FencingReason::InitProducerId);
+            let (old_client, new_client) = (Some(before), Some(Arc::clone(client)));
+            effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
+        }
+    }
+
+    /// Records the new address of a client whose transaction was open at startup.
+    pub(super) fn record_reconnect(
+        &mut self,
+        TxnClaim { id, producer }: TxnClaim<'_>,
+        client: &Arc<TxnClient>,
+        now: Now,
+    ) {
+        if self.state.txns.get(id).is_some_and(|txn| txn.producer == producer) {
+            self.state.record_client(id, client, now);
+        }
+    }
+
+    /// Reports a request that was refused because its producer had been fenced.
+    pub(super) fn report_stale_producer(
+        &self,
+        command: &Command,
+        claimed: TxnClaim<'_>,
+        refusal: Refusal,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let TxnClaim { id, producer: old } = claimed;
+        let is_stale = matches!(refusal, Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping);
+        let reason = if is_stale && self.state.is_from_before_restore(old) {
+            FencingReason::Restore
+        } else if refusal == Refusal::ProducerFenced {
+            FencingReason::StaleEpoch
+        } else {
+            return;
+        };
+        let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
+        let holder = self.state.client_of(id).filter(|holder| holder.owns_id);
+        let stale_client = |client: &Arc<TxnClient>| LastClient {
+            client: Arc::clone(client),
+            seen_wall_ms: now.wall_ms,
+            owns_id: false,
+            takeover: None,
+            row_state: ClientRowState::InMemory,
+        };
+        let (old_client, new_client) =
+            (client_of(command).map(stale_client), holder.map(|holder| Arc::clone(&holder.client)));
+        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
+    }
+}
+
+fn grant(TxnClaim { id, producer }: TxnClaim<'_>, txn_no: u64, started_wall_ms: i64, part: PartitionId) -> Outgoing {
+    Outgoing::Partition(part, PartitionMessage::Grant(Grant { txn: id.clone(), producer, txn_no, started_wall_ms }))
+}
+
+fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
+    match command {
+        Command::InitProducer { client, .. }
+        | Command::Add { client, .. }
+        | Command::EndTxn { client, .. }
+        | Command::StageOffsets(StageOffsets { client, .. }) => client.as_ref(),
+        Command::Reconnected { client, .. } => Some(client),
+        Command::Verify { .. }
+        | Command::Confirm
+        | Command::WriteMarkers { .. }
+        | Command::AbortTxn { .. }
+        | Command::Fault(_)
+        | Command::LimitState(_)
+        | Command::Query(_)
+        | Command::Join(..)
+        | Command::Sync(..)
+        | Command::Heartbeat(..)
+        | Command::Leave(..)
+        | Command::ConsumerHeartbeat(..)
+        | Command::Share(_)
+        | Command::CommitOffsets(_)
+        | Command::FetchOffsets { .. }
+        | Command::DeleteGroups(_)
+        | Command::DeleteOffsets(..)
+        | Command::ResetOffsets(..)
+        | Command::CreateTopics(_)
+        | Command::DeleteTopics(_)
+        | Command::GrowTopics { .. }
+        | Command::Reassign(_)
+        | Command::ChangeAccess(_)
+        | Command::Audited(..)
+        | Command::ChangeConfigs { .. } => None,
+    }
+}

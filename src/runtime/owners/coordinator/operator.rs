@@ -1,0 +1,154 @@
+//! An operator's interventions: aborts, WriteTxnMarkers and injected faults. An abort continues in `end_txn.rs`.
+
+use std::sync::Arc;
+
+use oncelog_engine::catalog::TopicPlan;
+use oncelog_engine::coordinator::admin_markers::AdminMarkerAction;
+use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::partition::AdminMarker;
+use oncelog_engine::txn::TxnState;
+use oncelog_engine::txn::end::{EndCause, MarkerState};
+use oncelog_engine::{Now, Outcome, PartitionId, Refusal, ReplyTo, TopicId, TransactionalId};
+
+use super::end_txn::EndRequest;
+use super::waiting::{OnCompletion, WaitingRequest, max_wait_ms};
+use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects};
+use crate::events::Event;
+use crate::messages::CoordinatorFault;
+use crate::messages::{Command, Outgoing, PartitionMessage, Reply};
+use crate::owners::faults::Faults;
+
+impl Coordinator {
+    /// Aborts the id's open transaction and fences its producer. If an abort is already in progress, waits for that.
+    pub(super) fn abort_on_request(
+        &mut self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        id: &TransactionalId,
+        cause: EndCause,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let txn = match self.state.txn_for_admin(id) {
+            Ok(txn) => txn,
+            Err(refusal) => return effects.reply(to, Reply::Refused(refusal)),
+        };
+        match (txn.ongoing().map(|ongoing| ongoing.number), self.state.is_completing(id), &txn.state) {
+            (Some(number), _, _) => {
+                let caller = Some((to, command.clone()));
+                let request = EndRequest { caller, resolution: self.abort_for(cause), client: None };
+                self.request_end(id, number, request, effects);
+            }
+            (None, true, TxnState::Ended { outcome: Outcome::Abort, .. }) => {
+                let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(command));
+                let on_completion = OnCompletion::Succeed { outcome: Outcome::Abort, command: command.clone() };
+                effects.after_commit.push(AfterCommit::Wait {
+                    id: id.clone(),
+                    waiting: WaitingRequest { to, on_completion, until_mono_ms },
+                });
+            }
+            (None, _, _) => effects.reply(to, Reply::Refused(Refusal::InvalidTxnState)),
+        }
+    }
+
+    /// WriteTxnMarkers for one partition. A marker that concerns only the partition is sent without waiting for the
+    /// flush, because a grant from a later turn must arrive after it.
+    pub(super) fn write_admin_marker(
+        &mut self,
+        part: PartitionId,
+        to: ReplyTo,
+        mark: &AdminMarker,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let command = Arc::new(Command::WriteMarkers { mark: *mark, parts: vec![(part, to)] });
+        match self.state.check_admin_marker(mark, part) {
+            Ok(AdminMarkerAction::PartitionOnly) => {
+                effects.at_once.push(Outgoing::Partition(part, PartitionMessage::AdminMarker { mark: *mark, to }));
+            }
+            Ok(AdminMarkerAction::AbortTransaction { id, number }) => {
+                let caller = Some((to, command));
+                let request = EndRequest { caller, resolution: self.abort_for(EndCause::Admin), client: None };
+                self.request_end(&id, number, request, effects);
+            }
+            Ok(AdminMarkerAction::InProgress { id }) => {
+                let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
+                let on_completion = OnCompletion::Succeed { outcome: mark.outcome, command };
+                effects
+                    .after_commit
+                    .push(AfterCommit::Wait { id, waiting: WaitingRequest { to, on_completion, until_mono_ms } });
+            }
+            Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+        }
+    }
+
+    #[must_use]
+    pub fn with_faults(self, faults: Option<Arc<Faults>>) -> Self {
+        Self { faults, ..self }
+    }
+
+    pub(super) fn inject_fault(
+        &mut self,
+        to: ReplyTo,
+        command: &Arc<Command>,
+        fault: &CoordinatorFault,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        match fault {
+            CoordinatorFault::TimeOut(id) => self.abort_on_request(to, command, id, EndCause::Timeout, now, effects),
+            CoordinatorFault::ReleaseMarkers(decision_ids) => {
+                decision_ids.iter().for_each(|decision_id| self.reschedule_markers(*decision_id, now.mono_ms));
+                effects.reply(to, Reply::Done);
+            }
+            CoordinatorFault::Reset(declared) => self.reset(to, declared, now, effects),
+        }
+    }
+
+    /// Deletes all topics, groups, offsets and open transactions in this turn's commit. Waiting group members get
+    /// `NotCoordinator`. Declared topics are created in the same commit, because otherwise a client could auto-create
+    /// one with default settings in between.
+    fn reset(&mut self, to: ReplyTo, declared: &[(TopicId, String, TopicPlan)], now: Now, effects: &mut Effects) {
+        effects.reply_group(self.state.stop_groups());
+        let summary = self.state.reset();
+        if summary.topics > 0 {
+            self.state.raise_epoch(self.settings.incarnation, now);
+        }
+        let partitions =
+            declared.iter().flat_map(|(id, name, planned)| self.state.create_topic(*id, name, planned.clone()));
+        let created: Vec<_> = partitions.collect();
+        if !summary.parts.is_empty() || !created.is_empty() {
+            let deleted = summary.parts.clone();
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange {
+                created,
+                deleted,
+                ..CatalogChange::default()
+            }));
+        }
+        effects.after_commit.push(AfterCommit::Reset(summary.clone()));
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Reset(Box::new(summary))));
+    }
+
+    /// Runs the requests again that were waiting for a transaction that the reset deleted.
+    pub(super) fn on_reset(&mut self, summary: ResetSummary, now: Now, turn: &mut CoordinatorTurn) {
+        for (id, number) in summary.open {
+            self.void_seal_round(&id, turn);
+            self.events.emit(&Event::Discarded { number });
+            turn.at_once.extend(self.retry_waiting(&id));
+        }
+        for (id, number, decision_id) in summary.decisions {
+            self.events.emit(&Event::Finished { number, decision_id, all_synced: true, now });
+            turn.at_once.extend(self.retry_waiting(&id));
+        }
+    }
+
+    /// Sets the due time of the markers that have not been requested yet.
+    pub(super) fn reschedule_markers(&mut self, decision_id: u64, at_mono_ms: i64) {
+        let Some(pending) = self.state.pending_markers.get(&decision_id) else { return };
+        let unsent = pending.parts.iter().filter(|(_, part)| matches!(part.state, MarkerState::Due { tries: 0, .. }));
+        let parts: Vec<_> = unsent.map(|(part, _)| *part).collect();
+        parts
+            .into_iter()
+            .for_each(|part| self.state.set_marker_state(decision_id, part, MarkerState::Due { at_mono_ms, tries: 0 }));
+    }
+}

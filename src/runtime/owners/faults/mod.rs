@@ -1,0 +1,255 @@
+//! Fault injection, for testing how an application handles failures.
+//!
+//! A fault changes what clients see and when, but breaks no guarantee. A lost response was true, delayed markers are
+//! written eventually, and a request that gets an injected error is not executed. Every fault expires. Unless fault
+//! injection is enabled, the broker has no [`Faults`] and checks for none.
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+
+use oncelog_engine::{Now, TransactionalId};
+use oncelog_metrics::{FaultKind, Metrics};
+
+/// The limit on active faults.
+pub const MAX_FAULTS: usize = 100;
+/// The limit on requests that one fault affects.
+pub const MAX_FAULT_COUNT: u32 = 10_000;
+/// The limit on how long a fault lasts or waits to be triggered.
+pub const MAX_FAULT_MS: i64 = 600_000;
+
+/// A fault that waits for a matching request or lasts for some time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fault {
+    /// The markers of the next commit are held back.
+    HoldMarkers {
+        /// `None` matches any transactional id.
+        id: Option<TransactionalId>,
+        /// The delay, counted from the decision.
+        hold_ms: i64,
+    },
+    /// The request is executed, and then its connection is closed without a response.
+    LoseAnswer(RequestPattern),
+    /// The request gets this error code and is not executed.
+    Error(RequestPattern, i16),
+    /// Records and new topics are refused as on a full disk.
+    DiskFull,
+}
+
+impl Fault {
+    /// Returns the name that operators use for the fault.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::HoldMarkers { .. } => "hold-markers",
+            Self::LoseAnswer(_) => "lose-answer",
+            Self::Error(..) => "error",
+            Self::DiskFull => "disk-full",
+        }
+    }
+
+    /// Returns the metric label.
+    pub fn kind(&self) -> FaultKind {
+        match self {
+            Self::HoldMarkers { .. } => FaultKind::HoldMarkers,
+            Self::LoseAnswer(_) => FaultKind::LoseAnswer,
+            Self::Error(..) => FaultKind::Error,
+            Self::DiskFull => FaultKind::DiskFull,
+        }
+    }
+}
+
+/// The requests that a fault applies to. A field that is `None` matches any request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestPattern {
+    /// The Kafka API key.
+    pub api: i16,
+    pub transactional_id: Option<String>,
+    pub client_id: Option<String>,
+}
+
+impl RequestPattern {
+    fn matches(&self, request: &Self) -> bool {
+        let fits = |spec: &Option<String>, is: &Option<String>| spec.is_none() || spec == is;
+        self.api == request.api
+            && fits(&self.transactional_id, &request.transactional_id)
+            && fits(&self.client_id, &request.client_id)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ActiveFault {
+    /// Identifies the fault for removal.
+    pub number: u64,
+    pub fault: Fault,
+    /// How many more times the fault can trigger.
+    pub left: u32,
+    /// When the fault expires, even if it never triggered.
+    pub until_mono_ms: i64,
+    pub operator: String,
+    /// The id of the decision whose markers the fault is holding back.
+    pub held: Option<u64>,
+}
+
+impl ActiveFault {
+    fn is_expired(&self, now: Now) -> bool {
+        self.until_mono_ms <= now.mono_ms || self.left == 0 && self.held.is_none()
+    }
+}
+
+/// An operator's request for a fault.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FaultSpec {
+    pub fault: Fault,
+    /// How many times the fault triggers, up to [`MAX_FAULT_COUNT`].
+    pub count: u32,
+    /// How long the fault lasts or waits, up to [`MAX_FAULT_MS`].
+    pub duration_ms: i64,
+    pub operator: String,
+}
+
+/// The active faults, shared by the request handlers and the coordinator.
+pub struct Faults {
+    metrics: Arc<Metrics>,
+    /// The length of the list, so that callers can skip the lock while it is empty.
+    count: AtomicUsize,
+    state: Mutex<FaultList>,
+}
+
+#[derive(Default)]
+struct FaultList {
+    last: u64,
+    active: Vec<ActiveFault>,
+}
+
+impl Faults {
+    pub fn new(metrics: Arc<Metrics>) -> Self {
+        Self { metrics, count: AtomicUsize::new(0), state: Mutex::default() }
+    }
+
+    /// Adds a fault. Returns `None` if there are already [`MAX_FAULTS`].
+    pub fn add(&self, spec: FaultSpec, now: Now) -> Option<ActiveFault> {
+        let FaultSpec { fault, count, duration_ms, operator } = spec;
+        self.change(now, |state| {
+            if state.active.len() >= MAX_FAULTS {
+                return None;
+            }
+            state.last = state.last.saturating_add(1);
+            let until_mono_ms = now.mono_ms.saturating_add(duration_ms.min(MAX_FAULT_MS));
+            let left = count.min(MAX_FAULT_COUNT);
+            let added = ActiveFault { number: state.last, fault, left, until_mono_ms, operator, held: None };
+            if added.fault == Fault::DiskFull {
+                self.report(&added);
+            }
+            state.active.push(added.clone());
+            Some(added)
+        })
+    }
+
+    /// Returns the active faults, oldest first.
+    pub fn active(&self, now: Now) -> Vec<ActiveFault> {
+        self.change(now, |state| state.active.clone())
+    }
+
+    /// Removes one fault, or all for `None`. The caller must release the markers that they hold.
+    pub fn remove(&self, number: Option<u64>, now: Now) -> Vec<ActiveFault> {
+        self.change(now, |state| {
+            state.active.extract_if(.., |fault| number.is_none_or(|number| fault.number == number)).collect()
+        })
+    }
+
+    /// Whether any fault may apply to requests of this API.
+    pub fn affects(&self, api: i16) -> bool {
+        self.is_any()
+            && self.state.lock().active.iter().any(|active| match &active.fault {
+                Fault::LoseAnswer(requests) | Fault::Error(requests, _) => requests.api == api,
+                Fault::HoldMarkers { .. } | Fault::DiskFull => false,
+            })
+    }
+
+    /// Returns the number and error code of a matching fault. The caller must then call [`Faults::trigger`].
+    pub fn error_for(&self, request: &RequestPattern, now: Now) -> Option<(u64, i16)> {
+        self.find(now, |fault| match fault {
+            Fault::Error(requests, code) if requests.matches(request) => Some(*code),
+            Fault::Error(..) | Fault::LoseAnswer(_) | Fault::HoldMarkers { .. } | Fault::DiskFull => None,
+        })
+    }
+
+    /// Whether the response to this executed request must be dropped. If so, the fault counts as triggered.
+    pub fn loses_response(&self, request: &RequestPattern, now: Now) -> bool {
+        let found = self.find(now, |fault| match fault {
+            Fault::LoseAnswer(requests) if requests.matches(request) => Some(()),
+            Fault::Error(..) | Fault::LoseAnswer(_) | Fault::HoldMarkers { .. } | Fault::DiskFull => None,
+        });
+        found.is_some_and(|(number, ())| self.trigger(number, now))
+    }
+
+    /// Triggers the fault once. Returns false if it has expired or another request has used it up.
+    pub fn trigger(&self, number: u64, now: Now) -> bool {
+        self.change(now, |state| {
+            let Some(active) = state.active.iter_mut().find(|active| active.number == number) else { return false };
+            active.left = active.left.saturating_sub(1);
+            self.report(active);
+            true
+        })
+    }
+
+    /// If a fault matches this commit, returns the monotonic time until which its markers are held back.
+    pub fn hold_markers(&self, id: &TransactionalId, decision_id: u64, now: Now) -> Option<i64> {
+        if !self.is_any() {
+            return None;
+        }
+        self.change(now, |state| {
+            let (active, hold_ms) = state.active.iter_mut().find_map(|active| match &active.fault {
+                Fault::HoldMarkers { id: of, hold_ms } => {
+                    let matches = active.left > 0 && of.as_ref().is_none_or(|of| of == id);
+                    let hold_ms = *hold_ms;
+                    matches.then_some((active, hold_ms))
+                }
+                Fault::Error(..) | Fault::LoseAnswer(_) | Fault::DiskFull => None,
+            })?;
+            let until_mono_ms = now.mono_ms.saturating_add(hold_ms);
+            (active.left, active.held, active.until_mono_ms) = (0, Some(decision_id), until_mono_ms);
+            self.report(active);
+            Some(until_mono_ms)
+        })
+    }
+
+    pub fn is_disk_full(&self, now: Now) -> bool {
+        let is_disk_full = |fault: &Fault| (*fault == Fault::DiskFull).then_some(());
+        self.find(now, is_disk_full).is_some()
+    }
+
+    fn is_any(&self) -> bool {
+        self.count.load(Ordering::Relaxed) > 0
+    }
+
+    fn find<T>(&self, now: Now, filter: impl Fn(&Fault) -> Option<T>) -> Option<(u64, T)> {
+        if !self.is_any() {
+            return None;
+        }
+        let state = self.state.lock();
+        let unexpired = state.active.iter().filter(|active| !active.is_expired(now));
+        unexpired.filter_map(|active| Some((active.number, filter(&active.fault)?))).next()
+    }
+
+    /// Changes the list, and removes expired faults before and after the change.
+    fn change<T>(&self, now: Now, change: impl FnOnce(&mut FaultList) -> T) -> T {
+        let mut state = self.state.lock();
+        state.active.retain(|active| !active.is_expired(now));
+        let result = change(&mut state);
+        state.active.retain(|active| !active.is_expired(now));
+        self.count.store(state.active.len(), Ordering::Relaxed);
+        result
+    }
+
+    fn report(&self, active: &ActiveFault) {
+        self.metrics.fault(active.fault.kind());
+        let ActiveFault { number, left, operator, .. } = active;
+        let fault = active.fault.name();
+        tracing::warn!(target: "oncelog::audit", number, fault, left, ?operator, "injected fault triggered");
+    }
+}

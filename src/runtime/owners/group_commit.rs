@@ -1,0 +1,482 @@
+//! Group commit: everything that waits for the disk waits here, in the order of the journal's entries.
+//!
+//! * The coordinator queues a commit before it sends anything that depends on it. So a transaction's records follow the
+//!   row that allowed them, its markers follow its decision, and one flush covers both.
+//! * A partition queues the batches of a small append. It flushes a large one in its own file, and then queues only the new
+//!   log end.
+//! * Readers see an append, and its producer gets a response, when the entry is on disk.
+//!
+//! In cluster mode the journal here has no files. Owners send their changes to the cluster's journal themselves, an entry
+//! only stands for "all that was sent so far", and writing a group means to confirm that.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+
+use oncelog_clock::Clock;
+use oncelog_config::Durability;
+use oncelog_engine::PartitionId;
+use oncelog_engine::batch::AssignedBatch;
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_metrics::{Metrics, SyncedFile};
+use oncelog_store::StoreError;
+use oncelog_store::disk::{Disk, Flush};
+use oncelog_store::journal::{Group, Journal, Settlement};
+use oncelog_store::space::{Space, SpaceLevel};
+
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::owners::coordinator::{CoordinatorTurn, FlushLevel};
+use crate::owners::partition::PendingFlush;
+use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::waiting::flush_queue::FlushQueue;
+
+/// Entries without a waiter are written with the next group, or after this long.
+const LAZY: Duration = Duration::from_millis(100);
+/// Files are settled after this long even if little was written.
+const SETTLE: Duration = Duration::from_secs(5);
+
+/// Flushes every commit that `meta.db` has written so far. In cluster mode, confirms all that was sent.
+pub type FlushRows = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
+
+/// The storage that group commit uses besides the journal.
+pub struct CommitStorage {
+    pub disk: Arc<dyn Disk>,
+    pub space: Arc<Space>,
+    pub flush_rows: FlushRows,
+    pub durability: Durability,
+    pub is_replicated: bool,
+}
+
+/// The journal and its waiters. The methods form three groups, in the order in which an entry passes them:
+///
+/// 1. Queueing, called after an owner's turn: [`commit`](Self::commit), [`append`](Self::append) and
+///    [`flushed`](Self::flushed).
+/// 2. Writing, on the writer's thread: `scheduler/journal_writer.rs` calls [`write`](Self::write).
+/// 3. Settling, on the settler's thread: [`run_settler`](Self::run_settler) calls [`settle`](Self::settle) and
+///    [`extend`](Self::extend).
+///
+/// Tests and the simulator run no threads, and call the single steps in any order. Every error is fatal.
+pub struct GroupCommit {
+    storage: CommitStorage,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    state: Mutex<State>,
+    waiters: FlushQueue<Waiter>,
+    writer: Condvar,
+    settler: Condvar,
+    decided_mono_ms: AtomicI64,
+}
+
+struct State {
+    journal: Journal,
+    /// The entry of the coordinator's last commit.
+    rows_entry: u64,
+    /// The entry of its last commit that concerns groups.
+    groups_entry: u64,
+    demand: Demand,
+}
+
+impl State {
+    fn is_awaited(&self) -> bool {
+        self.demand.entry > self.journal.last_taken()
+    }
+}
+
+/// The state that decides when the writer wakes.
+#[derive(Default)]
+struct Demand {
+    /// The highest entry that has a waiter.
+    entry: u64,
+    /// The number of [`Batching`] guards that exist.
+    batching: usize,
+    is_closed: bool,
+}
+
+enum Waiter {
+    Outgoing(Outgoing),
+    /// A partition, and what its readers may see.
+    View(Arc<SharedPartition>, Published),
+}
+
+impl Waiter {
+    fn release(self, outbox: &mut Vec<Outgoing>) {
+        match self {
+            Self::Outgoing(outgoing) => outbox.push(outgoing),
+            Self::View(shared, view) => publish_flushed(&shared, view, outbox),
+        }
+    }
+}
+
+/// Publishes a view that has reached the disk, then releases the messages that waited for it. In this order, a client
+/// that gets its reply can read what it wrote.
+pub(crate) fn publish_flushed(shared: &SharedPartition, view: Published, outbox: &mut Vec<Outgoing>) {
+    shared.publish(view);
+    shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0), outbox);
+}
+
+/// A partition has at most one flush in flight. Appends that are written meanwhile go into the next one.
+#[derive(Default)]
+pub(crate) struct Flushes {
+    is_in_flight: bool,
+    waiting: Option<PendingFlush>,
+    /// The last entry of the journal that the partition's appends depend on.
+    last_entry: u64,
+}
+
+/// While it exists the writer is not woken, so that all entries of one round get into the same group.
+pub struct Batching<'a>(&'a GroupCommit);
+
+impl Drop for Batching<'_> {
+    /// The end of any guard wakes the writer, so guards that overlap cannot keep it asleep.
+    fn drop(&mut self) {
+        let mut state = self.0.state.lock();
+        state.demand.batching -= 1;
+        if state.is_awaited() {
+            drop(state);
+            self.0.writer.notify_one();
+        }
+    }
+}
+
+/// Queueing.
+impl GroupCommit {
+    /// The journal must be empty.
+    pub fn new(journal: Journal, storage: CommitStorage, clock: Clock, metrics: Arc<Metrics>) -> Self {
+        let state = Mutex::new(State { journal, rows_entry: 0, groups_entry: 0, demand: Demand::default() });
+        Self {
+            storage,
+            clock,
+            metrics,
+            state,
+            waiters: FlushQueue::new(0),
+            writer: Condvar::new(),
+            settler: Condvar::new(),
+            decided_mono_ms: AtomicI64::new(i64::MIN),
+        }
+    }
+
+    /// See [`Batching`]. It must not be held across a flush. Other waiters are delayed by [`LAZY`] at most.
+    pub fn batching(&self) -> Batching<'_> {
+        self.state.lock().demand.batching += 1;
+        Batching(self)
+    }
+
+    /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
+    #[must_use]
+    pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
+        let CoordinatorTurn { mut at_once, mut held, heartbeats, concerns_groups, markers, bulk, commits, redo, needs } =
+            turn;
+        let mut state = self.state.lock();
+        // A deposed leader's state is outdated, and only a group that is formed from now on shows that it is not deposed.
+        let is_replicated = self.storage.is_replicated;
+        let needs_lead =
+            is_replicated && !(held.is_empty() && heartbeats.is_empty() || is_in(Bug::ReadWithoutNewGroup));
+        if needs_lead || commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
+            state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
+        }
+        if concerns_groups || needs_lead {
+            state.groups_entry = state.rows_entry;
+        }
+        for (part, requests) in markers {
+            // A marker may be written before its decision is on disk only if recovery could truncate it again.
+            // In a cluster, no prefix of the journal has a marker without its decision.
+            let is_safe = state.journal.tracks_end(part) || is_replicated || is_in(Bug::MarkerIntoUnknownLog);
+            let send = if bulk.contains(&part) { Outgoing::Bulk } else { Outgoing::Partition };
+            if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
+        }
+        let (entry, groups_entry, mut outbox) = (state.rows_entry, state.groups_entry, Vec::new());
+        drop(state);
+        held.into_iter().for_each(|outgoing| self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox));
+        heartbeats.into_iter().for_each(|reply| self.wait(groups_entry, Waiter::Outgoing(reply), &mut outbox));
+        if outbox.is_empty() {
+            return at_once;
+        }
+        outbox.append(&mut at_once);
+        outbox
+    }
+
+    /// Queues what a partition's turn wrote. Call it before the next turn begins. Messages that may be sent now are
+    /// added to `outbox`. If a flush is returned, the caller runs it and then calls [`flushed`](Self::flushed).
+    pub fn append(
+        &self,
+        shared: &Arc<SharedPartition>,
+        written: PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        let mut flushes = shared.flushes.lock();
+        if flushes.is_in_flight && !(is_in(Bug::SmallOvertakesLarge) && written.batches.is_some()) {
+            // An entry implies that the log before it is on disk, so this append waits for the running flush.
+            flushes.waiting = Some(match flushes.waiting.take() {
+                Some(before) => before.merge(written, self.storage.disk.sizes().entry_bytes),
+                None => written,
+            });
+            return None;
+        }
+        let flush = self.queue_if_small(shared, written, &mut flushes.last_entry, outbox);
+        flushes.is_in_flight |= flush.is_some();
+        flush
+    }
+
+    /// Records a successful flush, and returns the partition's next one.
+    pub fn flushed(
+        &self,
+        shared: &Arc<SharedPartition>,
+        done: &PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        let mut flushes = shared.flushes.lock();
+        if self.storage.is_replicated {
+            flushes.last_entry = self.state.lock().journal.add_rows(None);
+        } else if shared.published().availability != Availability::Gone {
+            let entry = self.state.lock().journal.add_end(done.part, done.job.position());
+            // Other batches need not wait for this entry. They depend on nothing in `meta.db`, and recovery
+            // keeps them unless they follow a marker that it truncates.
+            if done.needs_rows {
+                flushes.last_entry = entry;
+            }
+        }
+        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), done.view), outbox);
+        let next = flushes.waiting.take();
+        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes.last_entry, outbox));
+        flushes.is_in_flight = next.is_some();
+        next
+    }
+
+    fn queue_if_small(
+        &self,
+        shared: &Arc<SharedPartition>,
+        mut written: PendingFlush,
+        last_entry: &mut u64,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        if self.storage.is_replicated {
+            return self.send_if_small(shared, written, last_entry, outbox);
+        }
+        let is_gone = shared.published().availability == Availability::Gone;
+        let mut state = self.state.lock();
+        let fits = |batches: &Vec<AssignedBatch>| !is_gone && state.journal.accepts(AssignedBatch::size_of(batches));
+        let Some(batches) = written.batches.take().filter(fits) else { return Some(written) };
+        *last_entry = state.journal.add_batches(written.part, written.job, batches);
+        drop(state);
+        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        None
+    }
+
+    #[cold]
+    fn send_if_small(
+        &self,
+        shared: &Arc<SharedPartition>,
+        mut written: PendingFlush,
+        last_entry: &mut u64,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        if written.batches.take().is_none() || !written.job.send() {
+            return Some(written);
+        }
+        *last_entry = self.state.lock().journal.add_rows(None);
+        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        None
+    }
+
+    /// In cluster mode a flush only sends. A pool thread that flushes outside group commit calls this before it publishes.
+    pub fn confirm_sent(&self) -> Result<(), StoreError> {
+        if self.storage.is_replicated { (self.storage.flush_rows)() } else { Ok(()) }
+    }
+
+    fn wait(&self, entry: u64, waiter: Waiter, outbox: &mut Vec<Outgoing>) {
+        match self.waiters.wait(entry, waiter) {
+            Some(waiter) => waiter.release(outbox),
+            None => self.demand(entry),
+        }
+    }
+
+    fn demand(&self, entry: u64) {
+        let mut state = self.state.lock();
+        state.demand.entry = state.demand.entry.max(entry);
+        if state.demand.batching == 0 {
+            drop(state);
+            self.writer.notify_one();
+        }
+    }
+
+    /// Releases a deleted partition's file.
+    pub fn forget(&self, part: PartitionId) {
+        let file = self.state.lock().journal.forget(part);
+        drop(file);
+    }
+
+    /// Whether entries are queued, with or without waiters.
+    pub fn has_queued(&self) -> bool {
+        let state = self.state.lock();
+        state.journal.last_taken() < state.journal.last_entry()
+    }
+
+    /// Returns the last awaited entry, or `None` if it is not on disk yet.
+    pub fn idle_at(&self) -> Option<u64> {
+        let entry = self.state.lock().demand.entry;
+        (self.waiters.position() >= entry).then_some(entry)
+    }
+
+    /// When the coordinator last sent the markers of a commit or an abort.
+    pub(crate) fn decided_mono_ms(&self) -> i64 {
+        self.decided_mono_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_decided(&self, mono_ms: i64) {
+        self.decided_mono_ms.store(mono_ms, Ordering::Relaxed);
+    }
+}
+
+/// Writing.
+impl GroupCommit {
+    /// Whether somebody waits for an entry that is in no group yet.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.state.lock().is_awaited()
+    }
+
+    /// Returns `None` after [`close`](Self::close).
+    pub(crate) fn await_group(&self) -> Option<Group> {
+        let mut state = self.state.lock();
+        let (mut is_overdue, mut has_stalled) = (false, false);
+        loop {
+            if state.journal.is_settlement_due() {
+                self.settler.notify_one();
+            }
+            if state.is_awaited() || is_overdue || state.demand.is_closed {
+                let group = state.journal.next_group();
+                if group.is_some() || state.demand.is_closed {
+                    return group;
+                }
+                if state.is_awaited() && !std::mem::replace(&mut has_stalled, true) {
+                    self.metrics.journal_stalled();
+                }
+            }
+            is_overdue = self.writer.wait_for(&mut state, LAZY).timed_out();
+        }
+    }
+
+    /// See [`Journal::next_group`].
+    pub fn next_group(&self) -> Option<Group> {
+        self.state.lock().journal.next_group()
+    }
+
+    /// Writes a group, publishes the views of all its partitions, and then delivers the messages that waited for it.
+    pub fn write(
+        &self,
+        group: &Group,
+        buffer: &mut Vec<u8>,
+        mut deliver: impl FnMut(Vec<Outgoing>),
+    ) -> Result<(), StoreError> {
+        if group.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
+            self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
+        }
+        if group.has_file() {
+            let written = match self.timed(SyncedFile::Journal, || group.write(buffer)) {
+                Err(StoreError::Full(_)) if self.storage.space.spend_reserve()? => group.write(buffer),
+                written => written,
+            };
+            // The entries are in their files and cannot be refused any more.
+            written.map_err(|error| match error {
+                StoreError::Full(why) | StoreError::Busy(why) | StoreError::Damaged(why) | StoreError::Broken(why) => {
+                    StoreError::Broken(why)
+                }
+            })?;
+        }
+        self.state.lock().journal.written(group);
+        self.waiters.advance_with(group.last_entry, |waiters| {
+            let mut outbox = Vec::with_capacity(2 * waiters.len());
+            waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
+            deliver(outbox);
+        });
+        Ok(())
+    }
+
+    /// Runs a flush and counts it.
+    pub(crate) fn timed(
+        &self,
+        file: SyncedFile,
+        flush: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let began = self.clock.exact();
+        flush()?;
+        self.metrics.synced(file, self.clock.exact().saturating_sub(began));
+        Ok(())
+    }
+}
+
+/// Settling and shutdown.
+impl GroupCommit {
+    /// Settles the journal and grows its files until [`close`](Self::close).
+    pub fn run_settler(&self) -> Result<(), StoreError> {
+        let mut is_growing = false;
+        loop {
+            let mut state = self.state.lock();
+            let is_idle = !(is_growing || state.demand.is_closed || state.journal.is_settlement_due());
+            let is_overdue = is_idle && self.settler.wait_for(&mut state, SETTLE).timed_out();
+            if state.demand.is_closed {
+                return Ok(());
+            }
+            let settles = (is_overdue || state.journal.is_settlement_due()) && !state.journal.must_grow();
+            drop(state);
+            if settles {
+                self.settle()?;
+            }
+            is_growing = self.extend()?;
+            self.writer.notify_one();
+        }
+    }
+
+    /// See [`Journal::is_settlement_due`].
+    pub fn is_settlement_due(&self) -> bool {
+        self.state.lock().journal.is_settlement_due()
+    }
+
+    /// Flushes the files of all groups written so far. Only one thread may do so at a time.
+    pub fn settle(&self) -> Result<(), StoreError> {
+        self.next_settlement().map_or(Ok(()), |settlement| self.flush_settlement(&settlement))
+    }
+
+    /// See [`Journal::next_settlement`].
+    pub fn next_settlement(&self) -> Option<Settlement> {
+        self.state.lock().journal.next_settlement()
+    }
+
+    /// Flushes the files of a settlement. Logs may be written meanwhile.
+    pub fn flush_settlement(&self, settlement: &Settlement) -> Result<(), StoreError> {
+        let disk = &self.storage.disk;
+        let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
+        let has_many = Flush::of(&**disk, settlement.logs.len()) == Flush::Together;
+        // A flush of the whole file system can fail because of another program's file. Our files are then flushed one
+        // by one, which still reports their own errors. So are those of all later settlements, because the failure may
+        // have hit a log that is not in this one.
+        if !has_many || self.timed(SyncedFile::Log, sync_all).is_err() {
+            settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
+        }
+        if settlement.flushes_rows {
+            self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
+        }
+        self.state.lock().journal.settled(settlement);
+        Ok(())
+    }
+
+    /// Grows the idle journal file by one step if needed, and returns whether it tried. A full disk is not an error.
+    pub fn extend(&self) -> Result<bool, StoreError> {
+        let Some(extension) = self.state.lock().journal.next_extension() else { return Ok(false) };
+        let written = match (self.storage.space.level() == SpaceLevel::Ample).then(|| extension.write()) {
+            Some(Ok(())) => Some(&extension),
+            None | Some(Err(StoreError::Full(_) | StoreError::Busy(_))) => None,
+            Some(Err(error)) => return Err(error),
+        };
+        self.state.lock().journal.extended(written);
+        Ok(true)
+    }
+
+    /// Ends both threads. The writer first writes what it can.
+    pub fn close(&self) {
+        self.state.lock().demand.is_closed = true;
+        self.writer.notify_one();
+        self.settler.notify_one();
+    }
+}

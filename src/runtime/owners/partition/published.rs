@@ -1,0 +1,203 @@
+//! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
+
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use oncelog_engine::{Offset, Producer};
+use oncelog_store::log::LogReader;
+
+use crate::messages::Outgoing;
+use crate::owners::group_commit::Flushes;
+use crate::waiting::flush_queue::FlushQueue;
+
+/// Whether a partition can be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Availability {
+    /// The partition has not been served since startup.
+    Unloaded,
+    Open,
+    /// The files are damaged. Records below the high watermark can be read, and none if it is negative.
+    Damaged,
+    /// Its topic was deleted.
+    Gone,
+}
+
+impl Availability {
+    /// Whether the partition cannot return to service in this process.
+    fn is_final(self) -> bool {
+        match self {
+            Self::Unloaded | Self::Open => false,
+            Self::Damaged | Self::Gone => true,
+        }
+    }
+}
+
+/// The view of one partition. With `durability = "strict"`, everything below `high_watermark` is on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Published {
+    pub availability: Availability,
+    pub log_start: Offset,
+    pub high_watermark: Offset,
+    /// The limit for read_committed readers. It is never above the high watermark.
+    pub last_stable: Offset,
+    /// The transaction that holds the last stable offset back.
+    pub oldest_open: Option<OldestOpen>,
+}
+
+/// The earliest open transaction of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OldestOpen {
+    pub producer: Producer,
+    /// If the coordinator does not know the transaction, this is when its first batch arrived or was recovered.
+    pub started_wall_ms: i64,
+}
+
+impl Published {
+    pub fn open(
+        log_start: Offset,
+        high_watermark: Offset,
+        last_stable: Offset,
+        oldest_open: Option<OldestOpen>,
+    ) -> Self {
+        Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
+    }
+
+    pub fn unavailable(availability: Availability) -> Self {
+        Self { availability, log_start: -1, high_watermark: -1, last_stable: -1, oldest_open: None }
+    }
+}
+
+/// The state that a partition's owner shares with group commit and with readers.
+pub struct SharedPartition {
+    /// The leader epoch of everything that this process appends.
+    pub leader_epoch: i32,
+    /// The messages that wait for the log to reach the disk, by offset.
+    pub flush_queue: FlushQueue<Outgoing>,
+    published: watch::Sender<Published>,
+    reader: Mutex<Option<LogReader>>,
+    pub(crate) flushes: Mutex<Flushes>,
+    producers: AtomicUsize,
+    appended_bytes: AtomicU64,
+    is_retired: AtomicBool,
+}
+
+impl SharedPartition {
+    pub fn unloaded(leader_epoch: i32) -> Self {
+        Self {
+            leader_epoch,
+            flush_queue: FlushQueue::new(0),
+            published: watch::Sender::new(Published::unavailable(Availability::Unloaded)),
+            reader: Mutex::new(None),
+            flushes: Mutex::default(),
+            producers: AtomicUsize::new(0),
+            appended_bytes: AtomicU64::new(0),
+            is_retired: AtomicBool::new(false),
+        }
+    }
+
+    pub fn published(&self) -> Published {
+        *self.published.borrow()
+    }
+
+    /// How many producers the partition knew after its last turn.
+    pub fn producers(&self) -> usize {
+        self.producers.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_producers(&self, count: usize) {
+        self.producers.store(count, Ordering::Relaxed);
+    }
+
+    /// The size of the batches that were appended since startup.
+    pub fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_appended(&self, bytes: u64) {
+        self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub fn is_unloaded(&self) -> bool {
+        self.published.borrow().availability == Availability::Unloaded
+    }
+
+    pub fn watch(&self) -> watch::Receiver<Published> {
+        self.published.subscribe()
+    }
+
+    /// Returns `None` until the partition is loaded.
+    pub fn reader(&self) -> Option<LogReader> {
+        self.reader.lock().clone()
+    }
+
+    /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.
+    pub fn retire(&self) {
+        self.published.send_modify(|_| self.is_retired.store(true, Ordering::Release));
+    }
+
+    pub fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::Acquire)
+    }
+
+    pub fn set_reader(&self, reader: LogReader) {
+        *self.reader.lock() = Some(reader);
+    }
+
+    /// Publishes the readable part of a damaged partition. The new reader knows no marker above the damage, so it must
+    /// never be paired with the old, longer view. It therefore replaces an existing reader only after the view.
+    pub(super) fn publish_salvaged(&self, view: Published, reader: Option<LogReader>) {
+        let Some(reader) = reader else { return self.publish(view) };
+        self.reader.lock().get_or_insert_with(|| reader.clone());
+        self.publish(view);
+        self.set_reader(reader);
+    }
+
+    /// Publishes a view. The high watermark and the last stable offset never move back (T-1202). A late flush cannot
+    /// revive a damaged or deleted partition, but a damaged one can still be deleted.
+    pub fn publish(&self, view: Published) {
+        self.published.send_if_modified(|now| {
+            if now.availability.is_final() && view.availability != Availability::Gone {
+                return false;
+            }
+            let serves = |view: &Published| view.availability == Availability::Open;
+            let next = if serves(now) && serves(&view) {
+                // The view of a late flush must not replace the oldest open transaction of a newer view.
+                let is_older = view.high_watermark < now.high_watermark;
+                Published {
+                    log_start: now.log_start.max(view.log_start),
+                    high_watermark: now.high_watermark.max(view.high_watermark),
+                    last_stable: now.last_stable.max(view.last_stable),
+                    oldest_open: if is_older { now.oldest_open } else { view.oldest_open },
+                    ..view
+                }
+            } else {
+                view
+            };
+            let changed = *now != next;
+            *now = next;
+            // A reader reads the view after it has subscribed, and that read waits for the lock which is held here.
+            changed && self.published.receiver_count() > 0
+        });
+    }
+
+    /// Publishes a stored log start, which no later view moves back. The last stable offset is never below it (T-541).
+    pub fn move_log_start(&self, log_start: Offset) {
+        self.published.send_if_modified(|now| {
+            let moves = now.availability == Availability::Open && now.log_start < log_start;
+            if moves {
+                *now = Published { log_start, last_stable: now.last_stable.max(log_start), ..*now };
+            }
+            moves
+        });
+    }
+
+    /// Returns the offset below which the log is as safe as `durability` requires.
+    pub fn synced_end(&self) -> Offset {
+        Offset::try_from(self.flush_queue.position()).unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+mod tests;

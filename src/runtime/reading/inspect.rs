@@ -1,0 +1,64 @@
+//! Reads a log batch by batch for the console. Every call can wait for the disk, so it belongs on a blocking thread.
+//!
+//! The calls fail with `OffsetOutOfRange` if the log start has passed the requested offset, and otherwise with
+//! `UnknownTopicOrPartition` or `KafkaStorageError`.
+
+use std::ops::Range;
+
+use crate::owners::partition::readable::Readable;
+use bytes::Bytes;
+
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::partition::Aborted;
+use oncelog_engine::{Offset, Refusal};
+use oncelog_store::StoreError;
+use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
+
+use crate::reading::FetchReader;
+
+impl FetchReader {
+    /// Returns the first `limit` batches that overlap `range`, without their records.
+    pub fn batch_heads(&self, log: &Readable, range: &Range<Offset>, limit: usize) -> Result<Vec<BatchHead>, Refusal> {
+        self.check_retained(log, read_of(range), log.reader()?.heads(range, limit))
+    }
+
+    /// Returns the aborted transactions that overlap `range`.
+    pub fn aborted_in(&self, log: &Readable, range: &Range<Offset>) -> Result<Vec<Aborted>, Refusal> {
+        let found = log.reader()?.aborted_entries(range.start, range.end, ReadMode::Block);
+        self.check_retained(log, read_of(range), found)?.ok_or(Refusal::KafkaStorageError)
+    }
+
+    /// Reads the batch that has this header. The caller accounts for its memory.
+    pub fn read_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
+        let (from, limit, size) = (header.base_offset, header.next_offset(), header.size().unwrap_or(0));
+        let request =
+            LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
+        match self.check_retained(log, ReadAt::batch(header.last_offset()), log.reader()?.read(&request))? {
+            ReadOutcome::Bytes { bytes, .. } => Ok(bytes),
+            ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
+            ReadOutcome::TooLarge(_) | ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
+        }
+    }
+
+    /// Rejects a read below the log start. Files there can be deleted at any time, so the result may be incomplete.
+    fn check_retained<T>(&self, log: &Readable, at: ReadAt, read: Result<T, StoreError>) -> Result<T, Refusal> {
+        let read = self.check_read(log, at, read);
+        if read.is_err()
+            && let Some(router) = self.router_with_new_damage()
+        {
+            router.store_damages();
+        }
+        let read = read?;
+        // The caller combines several reads, so they must all see the same batches.
+        if log.was_compacted() {
+            return Err(Refusal::KafkaStorageError);
+        }
+        if log.starts_after(at.from) { Err(Refusal::OffsetOutOfRange) } else { Ok(read) }
+    }
+}
+
+fn read_of(range: &Range<Offset>) -> ReadAt {
+    ReadAt { from: range.start, kind: ReadKind::Records { until: range.end } }
+}

@@ -1,0 +1,199 @@
+//! Sends batches from a segment file to a client's socket.
+
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::{fmt, io};
+
+use bytes::Bytes;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use oncelog_engine::{Offset, Refusal};
+use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+
+use super::{Portion, ReadRange, Reserved, portion};
+use crate::owners::partition::readable::Readable;
+use crate::reading::FetchReader;
+
+/// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Batches in memory or in their file.
+#[derive(Debug)]
+pub enum Selected {
+    /// The result of [`FetchReader::read`].
+    Read(Portion),
+    /// Whole batches, and the offset after the last of them.
+    File(Transfer, Offset),
+}
+
+/// Whole batches in an open file, and how far they are sent.
+pub struct Transfer {
+    /// Absent only while the transfer is dropped.
+    source: Option<Arc<TransferSource>>,
+    sent: usize,
+}
+
+struct TransferSource {
+    extent: Extent,
+    readable: Readable,
+    from: Offset,
+    threads: Arc<Semaphore>,
+    _permit: OwnedSemaphorePermit,
+    _memory: Option<OwnedSemaphorePermit>,
+}
+
+/// The runs that follow those of a response. They are verified while the client works on the response, so that its next
+/// Fetch need not wait for that.
+#[derive(Default)]
+pub struct ReadAhead {
+    reads: Vec<(LogReader, LogRead)>,
+    threads: Option<Arc<Semaphore>>,
+}
+
+impl ReadAhead {
+    pub fn add(&mut self, sent: &Transfer) {
+        if let Some(source) = &sent.source
+            && let Some(read) = source.extent.unverified_next()
+        {
+            self.reads.push(read);
+            self.threads = Some(Arc::clone(&source.threads));
+        }
+    }
+
+    /// Does nothing if all sending threads are busy.
+    pub fn start(self) {
+        let Some(Ok(permit)) = self.threads.map(Semaphore::try_acquire_owned) else { return };
+        drop(crate::waiting::futures::blocking(move || {
+            for error in self.reads.iter().filter_map(|(reader, read)| reader.verify_ahead(read).err()) {
+                tracing::debug!(%error, "records cannot be verified ahead; the Fetch that reaches them tries again");
+            }
+            drop(permit);
+        }));
+    }
+}
+
+impl FetchReader {
+    /// Like [`read`](Self::read), but leaves a long run of batches in its file, using only a small part of `reserved`.
+    pub async fn select(
+        &self,
+        readable: &Readable,
+        range: ReadRange,
+        reserved: &mut Reserved,
+    ) -> Result<Selected, Refusal> {
+        let Ok(permit) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
+            return self.read(readable, range).await.map(Selected::Read);
+        };
+        let from = range.from;
+        let at = ReadAt::batch(from);
+        let cached = readable.reader()?.select(&range.request(ReadMode::NoWait));
+        let mut selection = self.checked(readable, at, cached).await?;
+        if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
+            selection =
+                self.blocking(readable, at, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
+        }
+        let extent = match selection {
+            Selection::Read(outcome) => return portion(readable, range, outcome).map(Selected::Read),
+            Selection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
+            Selection::Extent(extent) => extent,
+        };
+        let (next_offset, threads) = (extent.next_offset, Arc::clone(&self.reads.sending));
+        let memory = reserved.split(CHUNK_BYTES);
+        let source =
+            TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit, _memory: memory };
+        Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
+    }
+}
+
+impl Transfer {
+    /// Bytes that are not sent yet.
+    pub fn remaining(&self) -> usize {
+        self.source.as_ref().map_or(0, |source| source.extent.bytes.saturating_sub(self.sent))
+    }
+
+    /// Whether the records were deleted meanwhile. They can still be sent, but their disk space is not free until then.
+    pub fn is_deleted(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from) || source.extent.is_removed())
+    }
+
+    /// Sends as much as the socket accepts now, which may be nothing. This runs on another thread, because `sendfile`
+    /// blocks on a page that has left the cache. If the future is dropped, the amount sent is unknown.
+    ///
+    /// # Errors
+    /// Nothing was sent. Copying the bytes instead shows whether the socket, the file or its file system is the cause.
+    pub async fn send(&mut self, socket: impl AsRef<TcpStream> + Send + 'static) -> io::Result<()> {
+        let before = self.sent;
+        let send = move |extent: &Extent| {
+            let (socket, mut sent) = (socket.as_ref(), before);
+            while sent < extent.bytes {
+                match socket.try_io(Interest::WRITABLE, || extent.send_to(socket.as_fd(), sent)) {
+                    Ok(0) | Err(_) if sent > before => break,
+                    Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                    Ok(bytes) => sent = sent.saturating_add(bytes),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(sent)
+        };
+        self.sent = self.blocking(send).await?;
+        Ok(())
+    }
+
+    /// Copies the next bytes, which then count as sent.
+    ///
+    /// # Errors
+    /// The file cannot be read. The partition's records are from then on read before they are promised to a client.
+    pub async fn chunk(&mut self) -> io::Result<Bytes> {
+        let sent = self.sent;
+        let read = move |extent: &Extent, mode| extent.read(sent, CHUNK_BYTES, mode).map_err(io::Error::other);
+        let mut bytes = read(&self.source()?.extent, ReadMode::NoWait)?;
+        if bytes.is_empty() {
+            drop(bytes);
+            bytes = self.blocking(move |extent| read(extent, ReadMode::Block)).await?;
+        }
+        self.sent = sent.saturating_add(bytes.len());
+        Ok(Bytes::from(bytes))
+    }
+
+    /// The file of a partition that was reopened may have been cut and written again.
+    fn source(&self) -> io::Result<&Arc<TransferSource>> {
+        let source = self.source.as_ref().filter(|source| !source.readable.is_replaced());
+        source.ok_or_else(|| io::Error::other("the partition was reopened"))
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Extent) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let source = Arc::clone(self.source()?);
+        let permit = Arc::clone(&source.threads).acquire_owned().await;
+        let done = crate::waiting::futures::blocking(move || {
+            let done = work(&source.extent);
+            drop(permit);
+            done
+        });
+        done.await.map_err(io::Error::other)?
+    }
+}
+
+impl Drop for Transfer {
+    /// Closing the last descriptor of a deleted file frees its blocks, which waits for the device.
+    fn drop(&mut self) {
+        if self.is_deleted()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let source = self.source.take();
+            drop(runtime.spawn_blocking(move || drop(source)));
+        }
+    }
+}
+
+impl fmt::Debug for Transfer {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Transfer").field("remaining", &self.remaining()).finish_non_exhaustive()
+    }
+}

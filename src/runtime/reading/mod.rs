@@ -1,0 +1,174 @@
+//! Reading logs. Readers use a partition's published view and its files, and bypass its owner.
+
+pub mod codec_pool;
+pub mod denials;
+pub mod fetch_sessions;
+mod inspect;
+pub mod log_reads;
+mod open;
+pub mod throttling;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use oncelog_clock::Clock;
+use oncelog_config::Config;
+use oncelog_engine::access::{Access, Permissions, Policy, Principal};
+use oncelog_engine::catalog::Catalog;
+use oncelog_metrics::Metrics;
+
+use crate::audit::Consumers;
+use crate::cluster::{FollowedLogs, Leadership, Membership};
+use crate::messages::Command;
+use crate::policy::policy_of;
+use crate::scheduler::router::Router;
+use codec_pool::CodecPool;
+use denials::Denials;
+use fetch_sessions::FetchSessions;
+use log_reads::Reads;
+use throttling::Throttling;
+
+/// All that a Fetch needs. A leader or a single node has one in its `Broker`, and a follower has nothing else.
+///
+/// In the order of a request: `fetch_sessions.rs`, then `denials.rs` and `throttling.rs` for its rights and its quota,
+/// `open.rs`, and `log_reads.rs`. The console reads through `inspect.rs`.
+pub struct FetchReader {
+    logs: Logs,
+    node_id: i32,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    reads: Reads,
+    fetches: FetchSessions,
+    codec_pool: CodecPool,
+    /// Set if ACLs are enforced.
+    policy: Option<Policy>,
+    denials: Denials,
+    throttling: Throttling,
+    consumers: Consumers,
+    stopping: watch::Sender<bool>,
+}
+
+/// Whose logs are read.
+pub enum Logs {
+    /// Those that this broker's owners write. A single node has no `leadership`.
+    Own { router: Arc<Router>, leadership: Option<Arc<Leadership>> },
+    /// The leader's, as far as this follower has them.
+    Followed(Arc<Membership>),
+}
+
+impl FetchReader {
+    pub fn new(logs: Logs, config: &Config, clock: Clock, metrics: Arc<Metrics>) -> Self {
+        let memory = &config.memory;
+        Self {
+            logs,
+            node_id: config.cluster.node_id,
+            clock,
+            metrics,
+            reads: Reads::of(memory.answer_bytes),
+            fetches: FetchSessions::of(memory.session_bytes, config.net.max_fetch_sessions),
+            codec_pool: CodecPool::of(memory.unpacking_bytes),
+            policy: policy_of(&config.acl),
+            denials: Denials::default(),
+            throttling: Throttling::new(config.net.quota_burst_ms()),
+            consumers: Consumers::default(),
+            stopping: watch::Sender::new(false),
+        }
+    }
+
+    /// Returns the logs of a follower.
+    pub fn followed(&self) -> Option<&FollowedLogs> {
+        match &self.logs {
+            Logs::Own { .. } => None,
+            Logs::Followed(membership) => Some(&membership.logs),
+        }
+    }
+
+    /// Returns `None` on a single node and on a follower.
+    pub fn leadership(&self) -> Option<&Leadership> {
+        match &self.logs {
+            Logs::Own { leadership, .. } => leadership.as_deref(),
+            Logs::Followed(_) => None,
+        }
+    }
+
+    pub fn is_in_cluster(&self) -> bool {
+        !matches!(self.logs, Logs::Own { leadership: None, .. })
+    }
+
+    /// On a leader, waits for a group that is formed after this call. An answer that a deposed leader could get wrong, such
+    /// as a log's end or "out of range", must wait for that. Returns false if the broker is stopping.
+    pub async fn confirm_lead(&self) -> bool {
+        let Logs::Own { router, leadership: Some(_) } = &self.logs else { return true };
+        Box::pin(router.request(Command::Confirm)).await.is_ok()
+    }
+
+    /// Returns the topics as they are stored.
+    pub fn catalog(&self) -> Arc<Catalog> {
+        match &self.logs {
+            Logs::Own { router, .. } => router.catalog(),
+            Logs::Followed(membership) => membership.logs.catalog(),
+        }
+    }
+
+    /// Returns the ACLs, credentials and quotas as they are stored.
+    pub fn access(&self) -> Arc<Access> {
+        match &self.logs {
+            Logs::Own { router, .. } => router.access(),
+            Logs::Followed(membership) => membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default(),
+        }
+    }
+
+    fn may_have_quotas(&self) -> bool {
+        match &self.logs {
+            Logs::Own { router, .. } => router.has_quotas(),
+            Logs::Followed(_) => true,
+        }
+    }
+
+    /// Whether ACLs are enforced.
+    pub fn authorizes(&self) -> bool {
+        self.policy.is_some()
+    }
+
+    /// Returns the current permissions of a principal that connects from this address.
+    pub fn permissions(&self, principal: &Principal, address: IpAddr) -> Permissions {
+        match &self.policy {
+            Some(policy) => Permissions::new(self.access(), policy, principal, address),
+            None => Permissions::unrestricted(),
+        }
+    }
+
+    pub fn node_id(&self) -> i32 {
+        self.node_id
+    }
+
+    pub fn clock(&self) -> &Clock {
+        &self.clock
+    }
+
+    pub fn metrics(&self) -> &Metrics {
+        &self.metrics
+    }
+
+    pub fn codec_pool(&self) -> &CodecPool {
+        &self.codec_pool
+    }
+
+    pub fn consumers(&self) -> &Consumers {
+        &self.consumers
+    }
+
+    /// Wakes all tasks that wait in [`stopping`](Self::stopping).
+    pub fn begin_shutdown(&self) {
+        self.stopping.send_replace(true);
+    }
+
+    /// Waits until shutdown begins.
+    pub async fn stopping(&self) {
+        // An error means that the broker is gone.
+        let mut stopping = self.stopping.subscribe();
+        drop(stopping.wait_for(|stopping| *stopping).await);
+    }
+}

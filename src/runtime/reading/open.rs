@@ -1,0 +1,65 @@
+//! Opens a partition for a reader.
+
+use crate::messages::{Outgoing, PartitionMessage};
+use crate::owners::partition::published::{Availability, SharedPartition};
+use crate::owners::partition::readable::{Readable, bounds};
+use crate::reading::FetchReader;
+use crate::reading::Logs;
+use oncelog_engine::{PartitionId, Refusal};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a reader waits for a partition to open before it gets a retriable error. After a full disk, only a new
+/// request makes the partition try again.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The shortest wait. Most partitions open within it, which saves the client a retry.
+const MIN_OPEN_TIMEOUT: Duration = Duration::from_millis(200);
+
+impl FetchReader {
+    /// Returns a handle for reading, and loads the partition if necessary.
+    ///
+    /// # Errors
+    /// Those of [`bounds`], and `NotLeaderOrFollower` if the partition does not open in time.
+    pub async fn readable(&self, part: PartitionId) -> Result<Readable, Refusal> {
+        self.readable_within(part, OPEN_TIMEOUT).await
+    }
+
+    /// Like [`readable`](Self::readable), but waits only until `timeout` or shutdown, so that one partition does not
+    /// delay the others in a request.
+    pub async fn readable_within(&self, part: PartitionId, timeout: Duration) -> Result<Readable, Refusal> {
+        if let Some(readable) = self.readable_now(part) {
+            return readable;
+        }
+        let shared = self.shared(part).ok_or(Refusal::UnknownTopicOrPartition)?;
+        let mut watch = shared.watch();
+        if let Logs::Own { router, .. } = &self.logs {
+            router.deliver(Outgoing::Partition(part, PartitionMessage::Load));
+        }
+        let loaded = watch.wait_for(|now| now.availability != Availability::Unloaded);
+        let opened = tokio::select! {
+            loaded = loaded => loaded.is_ok(),
+            () = tokio::time::sleep(timeout.clamp(MIN_OPEN_TIMEOUT, OPEN_TIMEOUT)) => false,
+            () = self.stopping() => false,
+        };
+        let readable = Readable::of(part, shared);
+        if !opened || readable.published.availability == Availability::Unloaded {
+            return Err(Refusal::NotLeaderOrFollower);
+        }
+        bounds(&readable.published).map(|_| readable)
+    }
+
+    /// Like [`readable`](Self::readable), but returns `None` instead of waiting.
+    pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
+        let Some(shared) = self.shared(part) else { return Some(Err(Refusal::UnknownTopicOrPartition)) };
+        let readable = Readable::of(part, shared);
+        let loaded = readable.published.availability != Availability::Unloaded;
+        loaded.then(|| bounds(&readable.published).map(|_| readable))
+    }
+
+    fn shared(&self, part: PartitionId) -> Option<Arc<SharedPartition>> {
+        match &self.logs {
+            Logs::Own { router, .. } => router.partitions.slot(part).map(|slot| Arc::clone(&slot.shared)),
+            Logs::Followed(membership) => membership.logs.want(part),
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Runs the coordinator's turns: those of ordinary transactions in rounds, and all others on its own thread.
+//!
+//! The thread that runs a turn takes the owner out of the inbox until the turn's messages are delivered, which keeps
+//! them in order.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
+
+use oncelog_clock::Clock;
+use oncelog_engine::Now;
+use oncelog_store::StoreError;
+use oncelog_store::meta::CoordinatorStore;
+
+use crate::messages::{Command, CoordinatorMessage};
+use crate::owners::coordinator::Coordinator;
+use crate::scheduler::rounds::Urgency;
+use crate::scheduler::router::Router;
+
+/// Limits the messages of one turn, and so how long the first of them waits for the last.
+const MESSAGES_MAX: usize = 512;
+/// A request that names more partitions is left to the coordinator's thread.
+const LIGHT_PARTITIONS: usize = 128;
+/// After this long without a message, the coordinator counts as idle and the store may do maintenance.
+const IDLE_MS: u16 = 200;
+
+/// Holds the coordinator's messages, and the coordinator itself between turns.
+pub struct Inbox {
+    state: Mutex<InboxState>,
+    changed: Condvar,
+    clock: Clock,
+}
+
+#[derive(Default)]
+struct InboxState {
+    messages: Messages,
+    owner: Option<Box<Coordinator>>,
+    /// The owner's next deadline.
+    due_mono_ms: i64,
+    /// When the thread's current wait times out.
+    wakes_mono_ms: i64,
+    /// Counts the turns that rounds ran.
+    round_turns: u64,
+    has_failed: bool,
+}
+
+#[derive(Default)]
+struct Messages {
+    queue: VecDeque<CoordinatorMessage>,
+    /// How many of them are not [light](is_light).
+    heavy: usize,
+    /// Whether any is not an EndTxn, which cannot be answered before the next flush anyway.
+    is_urgent: bool,
+}
+
+/// Whether a message belongs to an ordinary transaction and is quick to handle. Some clients send a Heartbeat before each
+/// commit.
+fn is_light(message: &CoordinatorMessage) -> bool {
+    let CoordinatorMessage::Request(_, command) = message else {
+        return matches!(
+            message,
+            CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..) | CoordinatorMessage::Confirmed(_)
+        );
+    };
+    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm)
+        || matches!(&**command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
+        || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
+}
+
+fn is_end_txn(message: &CoordinatorMessage) -> bool {
+    matches!(message, CoordinatorMessage::Request(_, command) if matches!(**command, Command::EndTxn { .. }))
+}
+
+impl Messages {
+    fn push(&mut self, message: CoordinatorMessage) {
+        self.heavy += usize::from(!is_light(&message));
+        self.is_urgent |= !is_end_txn(&message);
+        self.queue.push_back(message);
+    }
+
+    fn are_light(&self) -> bool {
+        self.heavy == 0
+    }
+
+    fn urgency(&self) -> Urgency {
+        if self.is_urgent { Urgency::Now } else { Urgency::NextFlush }
+    }
+
+    fn take(&mut self) -> Vec<CoordinatorMessage> {
+        let taken: Vec<CoordinatorMessage> = self.queue.drain(..self.queue.len().min(MESSAGES_MAX)).collect();
+        self.is_urgent &= !self.queue.is_empty();
+        if !self.are_light() {
+            self.heavy -= taken.iter().filter(|message| !is_light(message)).count();
+        }
+        taken
+    }
+}
+
+impl Inbox {
+    /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
+    pub fn new(clock: Clock) -> Self {
+        Self { state: Mutex::default(), changed: Condvar::new(), clock }
+    }
+
+    /// Queues a message. The caller must call [`request_turn`](Self::request_turn) after its last one.
+    pub fn push(&self, message: CoordinatorMessage) {
+        self.state.lock().messages.push(message);
+    }
+
+    /// Has the next round take the messages if all are light, and otherwise the coordinator's thread.
+    pub fn request_turn(&self, router: &Router) {
+        let state = self.state.lock();
+        let (are_light, urgency) = (state.messages.are_light(), state.messages.urgency());
+        drop(state);
+        if !(are_light && router.rounds.offer_coordinator(urgency)) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Gives the turn that was offered to a round to the coordinator's thread.
+    pub fn wake_thread(&self) {
+        // That thread may have made the offer itself, and releases the lock only when it waits.
+        drop(self.state.lock());
+        self.changed.notify_one();
+    }
+
+    /// Runs a turn on the calling thread, unless it could be long.
+    pub fn turn_in_round(&self, now: Now, router: &Router) {
+        let mut state = self.state.lock();
+        // If the coordinator's thread has the owner, it checks for messages when its turn ends.
+        if state.owner.is_none() || state.messages.queue.is_empty() {
+            return;
+        }
+        // Timers can mean long work.
+        let InboxState { owner, messages, due_mono_ms, .. } = &mut *state;
+        let is_quick = |owner: &mut Box<Coordinator>| {
+            let is_light = messages.are_light() && !messages.queue.iter().any(|message| owner.may_assign(message));
+            is_light && *due_mono_ms > now.mono_ms && owner.commits_quickly()
+        };
+        let Some(mut owner) = owner.take_if(is_quick) else {
+            self.changed.notify_one();
+            return;
+        };
+        let messages = state.messages.take();
+        let result = MutexGuard::unlocked(&mut state, || {
+            turn(&mut owner, messages, now, router).map_err(|error| router.broken(&error))
+        });
+        state.round_turns += 1;
+        state.has_failed |= result.is_err();
+        state.due_mono_ms = owner.deadline_mono_ms().unwrap_or(i64::MAX);
+        state.owner = result.is_ok().then_some(owner);
+        let is_left = !state.messages.queue.is_empty() && !router.rounds.offer_coordinator(Urgency::Now);
+        if is_left || state.has_failed || state.due_mono_ms < state.wakes_mono_ms || state.wakes_mono_ms == i64::MAX {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Runs turns until `Stop` arrives. Returns the store for a clean shutdown, or `None` if storage failed.
+    pub fn run(&self, owner: Coordinator, router: &Router) -> Option<Box<dyn CoordinatorStore>> {
+        let (mut owner, backups) = (Box::new(owner), router.partitions.backups());
+        loop {
+            let (messages, idle);
+            (owner, messages, idle) = self.wait_for_work(owner, router)?;
+            let stop = messages.iter().any(|message| matches!(message, CoordinatorMessage::Stop));
+            let result = turn(&mut owner, messages, self.clock.now(), router)
+                .and_then(|()| backups.capture(&owner, &self.clock, &|unopened| router.partitions.files(unopened)))
+                .and_then(|()| if backups.keeps_meta() { Ok(()) } else { owner.maintain(idle) });
+            if let Err(error) = result {
+                router.broken(&error);
+                return None;
+            }
+            if stop {
+                return Some(owner.into_store());
+            }
+        }
+    }
+
+    /// Lends the owner to rounds until a message or deadline needs this thread. The flag is true after an idle period.
+    fn wait_for_work(
+        &self,
+        owner: Box<Coordinator>,
+        router: &Router,
+    ) -> Option<(Box<Coordinator>, Vec<CoordinatorMessage>, bool)> {
+        let (deadline, idle) = (owner.deadline_mono_ms(), Duration::from_millis(IDLE_MS.into()));
+        let wait = deadline.and_then(|at| self.clock.sleep_until(at)).map_or(idle, |until| until.min(idle));
+        let due_mono_ms = deadline.unwrap_or(i64::MAX);
+        let wakes_mono_ms = due_mono_ms.min(self.clock.mono_ms().saturating_add(IDLE_MS.into()));
+        let mut state = self.state.lock();
+        (state.owner, state.round_turns) = (Some(owner), 0);
+        (state.due_mono_ms, state.wakes_mono_ms) = (due_mono_ms, wakes_mono_ms);
+        let may_wait = state.messages.queue.is_empty()
+            || state.messages.are_light() && router.rounds.offer_coordinator(Urgency::Now);
+        let was_quiet = may_wait && self.changed.wait_for(&mut state, wait).timed_out();
+        // From here on a round that returns the owner wakes this thread.
+        state.wakes_mono_ms = i64::MAX;
+        self.changed.wait_while(&mut state, |state| state.owner.is_none() && !state.has_failed);
+        let was_idle = was_quiet && wait == idle && state.round_turns == 0;
+        Some((state.owner.take()?, state.messages.take(), was_idle))
+    }
+}
+
+fn turn(
+    owner: &mut Coordinator,
+    messages: Vec<CoordinatorMessage>,
+    now: Now,
+    router: &Router,
+) -> Result<(), StoreError> {
+    let turn = owner
+        .turn(messages, now, &mut |part, producer_id, number| router.partitions.try_seal(part, producer_id, number))?;
+    router.metrics().coordinator_turned();
+    // This is set before any reply is sent, so that a refused client can be given the reason.
+    router.set_disk_full(owner.disk_full_reason());
+    let commits = router.partitions.commits();
+    if !turn.markers.is_empty() {
+        commits.set_decided(now.mono_ms);
+    }
+    router.deliver_all(commits.commit(turn));
+    Ok(())
+}

@@ -1,0 +1,6 @@
+//! Ways to wait: for other futures, for a position on disk, for work and for the clock.
+
+pub mod flush_queue;
+pub mod futures;
+pub mod sleeper;
+pub mod work_queue;
