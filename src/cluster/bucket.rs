@@ -9,7 +9,7 @@ use oncelog_store::StoreError;
 
 use super::Setup;
 use super::backend::{Objects, Position, Unavailable};
-use super::format::{FORMAT, ObjectName, Piece, Retained, is_damage, numbers};
+use super::format::{FORMAT, ObjectName, Piece, Retained, numbers};
 use super::manifest::Manifest;
 use super::signs::Sign;
 use super::tails::{TailName, reaches};
@@ -157,7 +157,7 @@ impl Bucket {
         let mut replaced = None;
         while let Some(name) = self.signs()?.pop().filter(|name| Some(*name) != replaced) {
             match self.objects.get(&self.sign_name(&name), None)?.map(|bytes| Sign::decode(&bytes, name)) {
-                Some(Err(error)) if is_damage(&error) => break,
+                Some(Err(StoreError::Damaged(_))) => break,
                 Some(decoded) => return decoded.map(Some),
                 None => replaced = Some(name),
             }
@@ -179,7 +179,7 @@ impl Bucket {
         let mut damage = None;
         for at in positions.iter().rev() {
             match self.manifest(*at).and_then(|manifest| load(*at, manifest)) {
-                Err(error) if is_damage(&error) => damage = damage.or(Some(error)),
+                Err(error @ StoreError::Damaged(_)) => damage = damage.or(Some(error)),
                 loaded => return loaded.map(Some),
             }
         }

@@ -91,7 +91,7 @@ enum Kind {
 pub struct Pack {
     writer: Arc<Writer>,
     kind: Kind,
-    name: OpenName,
+    object: OpenName,
     bytes: Bytes,
     /// The file of each piece, and how often it had been truncated.
     files: Vec<(Arc<Node>, u64)>,
@@ -128,16 +128,16 @@ impl Pack {
         if files.is_empty() {
             return Ok(None);
         }
-        let name = writer.open_name();
-        let pieces = pack(name.1, &bytes, ranges)?;
-        Ok(Some(Self { writer: Arc::clone(writer), kind, name, bytes: bytes.into(), files, pieces }))
+        let object = writer.open_name();
+        let pieces = pack(object.name, &bytes, ranges)?;
+        Ok(Some(Self { writer: Arc::clone(writer), kind, object, bytes: bytes.into(), files, pieces }))
     }
 
     /// Uploads the object, and only then sends its pieces. Returns its size.
     pub fn upload(self) -> io::Result<usize> {
         let (mirror, size) = (&self.writer.mirror, self.bytes.len());
         let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
-        match mirror.upload(&self.name.1, &self.bytes) {
+        match mirror.upload(&self.object.name, &self.bytes) {
             Ok(()) => {}
             Err(_) if is_in(bug) => {}
             Err(error) => return Err(io::Error::other(error)),

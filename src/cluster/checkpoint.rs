@@ -115,7 +115,7 @@ impl Checkpoint {
         let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
         let mut outcome = Ok(None);
         // No cut can come before the pieces are recorded, so a name need not stay open.
-        let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().1, &parts), parts);
+        let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().name, &parts), parts);
         for (uploaded, parts) in writer.mirror.in_parallel(next, upload_one) {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,

@@ -86,7 +86,10 @@ impl Downloads {
 pub(super) fn as_io(error: &StoreError) -> io::Error {
     match error {
         StoreError::Busy(why) => io::Error::other(Unavailable::new(why.clone())),
-        StoreError::Full(why) | StoreError::Damaged(why) | StoreError::Broken(why) => io::Error::other(why.clone()),
+        StoreError::Deposed(_) => io::Error::other(error.clone()),
+        StoreError::Full(why) | StoreError::Damaged(why) | StoreError::Broken(why) | StoreError::NewerFormat(why) => {
+            io::Error::other(why.clone())
+        }
     }
 }
 

@@ -12,9 +12,9 @@ use super::Setup;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, Group, is_damage};
+use super::format::{Entry, Group};
 use super::manifest::Manifest;
-use super::members::{Condition, announce, halted_advice};
+use super::members::{Condition, announce, halted_advice, needs_restore};
 use super::mirror::Mirror;
 use super::settings::Strictness;
 use super::tails::Deletion;
@@ -59,10 +59,38 @@ pub enum Claimed {
     NotYet(Box<Follower>, Option<StoreError>),
 }
 
+/// Why a broker could not join its cluster.
+#[derive(Debug)]
+pub enum JoinError {
+    /// The cause lasts until the database or the bucket is put right, or the cluster is restored.
+    NeedsRestore(String),
+    Store(StoreError),
+}
+
+impl From<StoreError> for JoinError {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+impl From<Unavailable> for JoinError {
+    fn from(error: Unavailable) -> Self {
+        Self::Store(error.into())
+    }
+}
+
 impl Follower {
-    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy`, the cache is still
-    /// usable for another attempt.
+    /// Like [`join`](Self::join), for a caller that tries again in every case that may pass.
     pub fn start(setup: &Setup) -> Result<Self, StoreError> {
+        Self::join(setup).map_err(|error| match error {
+            JoinError::NeedsRestore(why) => StoreError::Busy(why),
+            JoinError::Store(error) => error,
+        })
+    }
+
+    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy` or
+    /// `NeedsRestore`, the cache is still usable for another attempt.
+    pub fn join(setup: &Setup) -> Result<Self, JoinError> {
         let mut journal = (setup.connect)();
         let bucket = find_cluster(setup, &mut *journal)?;
         // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
@@ -70,22 +98,10 @@ impl Follower {
         let newest = positions.last().copied();
         let at = newest.unwrap_or_default();
         if !journal.contains(at)? {
-            if let Some(reason) = journal.identity()?.and_then(|identity| identity.halted) {
-                return Err(StoreError::Busy(halted_advice(&reason)));
-            }
-            let first = journal.bounds()?.first;
-            return Err(StoreError::Busy(match newest {
-                None => WRONG_BUCKET.to_owned(),
-                Some(at) if at.number < first.number => format!("{STALE_BUCKET}: bring the real one back"),
-                Some(at) => format!(
-                    "the database lacks the bucket's newest checkpoint ({}). After a fail-over, check that cluster.database \
-                     leads to the new primary. If it was lost or restored from a backup, run `oncelog cluster restore`",
-                    at.number
-                ),
-            }));
+            return Err(missing_checkpoint(&mut *journal, newest)?);
         }
         let damaged = || {
-            StoreError::Busy(format!(
+            JoinError::NeedsRestore(format!(
                 "the manifest or the meta.db of checkpoint {} is missing or damaged in the bucket: put it back, or run \
                  `oncelog cluster restore`",
                 at.number
@@ -94,15 +110,16 @@ impl Follower {
         // If that checkpoint is damaged, an earlier one serves as well, as long as the journal reaches back to it.
         let load = |start, manifest: Manifest| {
             if start != at && !journal.contains(start)? {
-                return Err(damaged());
+                return Ok(None);
             }
             let is_vacant = manifest.checkpoints.last().is_none_or(|own| own.is_root);
-            Ok((start, is_vacant, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?))
+            Ok(Some((start, is_vacant, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?)))
         };
         let (start, is_vacant, mirror) = match bucket.newest_whole(&positions, load) {
-            Ok(Some(loaded)) => loaded,
+            Ok(Some(Some(loaded))) => loaded,
             Ok(None) => (Position::default(), true, Mirror::load(setup.clone(), bucket, None)?),
-            Err(error) => return Err(if is_damage(&error) { damaged() } else { error }),
+            Ok(Some(None)) | Err(StoreError::Damaged(_)) => return Err(damaged()),
+            Err(error) => return Err(error.into()),
         };
         if start != at {
             mirror.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
@@ -305,7 +322,26 @@ pub(super) const STALE_BUCKET: &str =
 const WRONG_BUCKET: &str =
     "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
 
-fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, StoreError> {
+/// Says why the journal does not have the bucket's `newest` checkpoint.
+fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {
+    let waits = |why: String| JoinError::Store(StoreError::Busy(why));
+    if let Some(reason) = journal.identity()?.and_then(|identity| identity.halted) {
+        let advice = halted_advice(&reason);
+        return Ok(if needs_restore(&reason) { JoinError::NeedsRestore(advice) } else { waits(advice) });
+    }
+    let first = journal.bounds()?.first;
+    Ok(match newest {
+        None => waits(WRONG_BUCKET.to_owned()),
+        Some(at) if at.number < first.number => waits(format!("{STALE_BUCKET}: bring the real one back")),
+        Some(at) => JoinError::NeedsRestore(format!(
+            "the database lacks the bucket's newest checkpoint ({}). After a fail-over, check that cluster.database \
+             leads to the new primary. If it was lost or restored from a backup, run `oncelog cluster restore`",
+            at.number
+        )),
+    })
+}
+
+fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {
     let folders = setup.objects.folders()?;
     let mut identity = journal.identity()?;
     if identity.is_none() && folders.is_empty() {
@@ -316,8 +352,9 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
         Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::of(setup, &identity.id)),
         Some(_) => Err(StoreError::Busy(
             "the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned(),
-        )),
-        None => Err(StoreError::Busy(
+        )
+        .into()),
+        None => Err(JoinError::NeedsRestore(
             "the database is empty, but the bucket is not. Check cluster.database. If the database was lost, stop its \
              brokers and run `oncelog cluster restore`; for a new cluster, choose an empty prefix in cluster.bucket"
                 .to_owned(),

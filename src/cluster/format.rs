@@ -305,10 +305,5 @@ pub(super) fn check_format(what: &str, format: u8, known: u8) -> Result<(), Stor
     if format <= known {
         return Ok(());
     }
-    Err(StoreError::Damaged(format!("{what} has format {format} and this release knows {known}: {UPGRADE}")))
-}
-
-/// What a newer release has written is no damage, and must never be passed over.
-pub(super) fn is_damage(error: &StoreError) -> bool {
-    matches!(error, StoreError::Damaged(why) if !why.contains("newer release"))
+    Err(StoreError::NewerFormat(format!("{what} has format {format} and this release knows {known}: {UPGRADE}")))
 }

@@ -49,13 +49,18 @@ pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches)
     };
     let young = list.iter().zip(&ages_ms).rev().filter(has_young_tail);
     let bases: SortedSet<i64> = young.take(MAX_TAILS).map(|(checkpoint, _)| checkpoint.at.number).collect();
-    let (mut kept, mut last_period) = (Vec::new(), None);
+    let mut kept = Vec::new();
+    let mut last_period = None;
     for (index, (checkpoint, age_ms)) in list.iter().zip(ages_ms).enumerate() {
-        let (period, is_replaced) =
-            (checkpoint.wall_ms.div_euclid(PERIOD_MS), list.get(index + 1).is_some_and(|next| next.is_root));
-        let is_history = age_ms <= history_ms && (age_ms <= PERIOD_MS || last_period != Some(period) || is_replaced);
-        let is_base = bases.contains(&checkpoint.at.number) && !is_in(Bug::BaseOfTailThinnedOut);
-        if index + 2 >= list.len() || is_history || is_base || checkpoint.is_root && last_period.is_some() {
+        let period = checkpoint.wall_ms.div_euclid(PERIOD_MS);
+        let is_among_newest_two = index + 2 >= list.len();
+        let is_in_last_period = age_ms <= PERIOD_MS;
+        let is_first_of_period = last_period != Some(period);
+        let is_replaced_by_restore = list.get(index + 1).is_some_and(|next| next.is_root);
+        let is_history = age_ms <= history_ms && (is_in_last_period || is_first_of_period || is_replaced_by_restore);
+        let is_base_of_tail = bases.contains(&checkpoint.at.number) && !is_in(Bug::BaseOfTailThinnedOut);
+        let is_root_after_kept = checkpoint.is_root && !kept.is_empty();
+        if is_among_newest_two || is_history || is_base_of_tail || is_root_after_kept {
             kept.push(*checkpoint);
             last_period = Some(period);
         }

@@ -72,7 +72,7 @@ pub use chain::REPAIR_MS;
 pub use checkpoint::{Checkpoint, Finished};
 pub use disk::ClusterDisk;
 pub use export::{Exported, export};
-pub use follower::{Claimed, Follower, Polled};
+pub use follower::{Claimed, Follower, JoinError, Polled};
 pub use format::{FORMAT, FileNumber, Retained};
 pub use garbage::Collected;
 pub use mirror::{Counts, Mirror};
@@ -83,7 +83,7 @@ pub use signs::{Pace, Sign, Signer};
 pub use sizes::Sizes;
 pub use view::{Currency, VIEW_SETTINGS, View};
 pub use warming::Warmer;
-pub use writer::{DEPOSED, Writer, is_deposed};
+pub use writer::{DEPOSED, Writer};
 
 use backend::{Objects, SharedJournal};
 use members::Contact;

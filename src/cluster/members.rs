@@ -286,9 +286,9 @@ pub fn stopped_since(row: &Member) -> Option<i64> {
     Reader::versioned(&row.body, STOPPED)?.i64()
 }
 
-/// Whether the reason that a broker cannot join is one that a restore removes.
-pub fn advises_restore(why: &str) -> bool {
-    why.contains("`oncelog cluster restore`")
+/// Whether a restore ends a halt with this stored reason.
+pub(super) fn needs_restore(reason: &str) -> bool {
+    ![LEFT, DRAFT].contains(&reason)
 }
 
 /// Tells an operator what to do about a halt.

@@ -77,7 +77,7 @@ impl Rescue {
         let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
         let mut outcome = Ok(false);
         for (uploaded, parts) in
-            writer.mirror.in_parallel(next, |parts| (upload(&writer.mirror, writer.open_name().1, &parts), parts))
+            writer.mirror.in_parallel(next, |parts| (upload(&writer.mirror, writer.open_name().name, &parts), parts))
         {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.record(file, piece)),

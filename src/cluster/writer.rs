@@ -23,11 +23,6 @@ use super::tails::{Deletion, Saved};
 const LONGEST_PAUSE_MS: u64 = 250;
 pub const DEPOSED: &str = "another broker has taken over";
 
-/// Whether the error means only that this process no longer leads.
-pub fn is_deposed(error: &StoreError) -> bool {
-    matches!(error, StoreError::Broken(why) if why.ends_with(DEPOSED))
-}
-
 #[derive(Default)]
 pub(super) struct Queue {
     /// `None` marks a checkpoint's cut, with which a group ends.
@@ -165,7 +160,7 @@ pub struct Writer {
     appended_bytes: AtomicU64,
     outage: Mutex<Option<String>>,
     /// Why this process appends nothing more.
-    ended: OnceLock<String>,
+    ended: OnceLock<StoreError>,
     fate: OnceLock<Fate>,
 }
 
@@ -178,13 +173,19 @@ enum Fate {
     InDoubt,
 }
 
+/// How many entries and groups of the [`Queue`] have reached a stage.
+#[derive(Clone, Copy, Default)]
+struct Counted {
+    entries: u64,
+    groups: u64,
+}
+
 struct Appender {
     chain: Chain,
     /// The format of the last claim that is in a group.
     format: u8,
-    /// How many entries and groups of the [`Queue`] are formed, and how many are confirmed.
-    formed: (u64, u64),
-    confirmed: (u64, u64),
+    formed: Counted,
+    confirmed: Counted,
     /// The attempts that have failed in a row. After one, the chain needs a resync.
     failures: u32,
     resyncs: u64,
@@ -201,11 +202,14 @@ struct Names {
 }
 
 /// Keeps an object's name open, and so keeps garbage collection from it. Drop it after its `Stored` entries are queued.
-pub(super) struct OpenName(Arc<Mutex<Names>>, pub(super) ObjectName);
+pub(super) struct OpenName {
+    names: Arc<Mutex<Names>>,
+    pub(super) name: ObjectName,
+}
 
 impl Drop for OpenName {
     fn drop(&mut self) {
-        self.0.lock().open.remove(&self.1);
+        self.names.lock().open.remove(&self.name);
     }
 }
 
@@ -216,8 +220,8 @@ impl Writer {
         let appender = Appender {
             chain,
             format: mirror.format(),
-            formed: (0, 0),
-            confirmed: (0, 0),
+            formed: Counted::default(),
+            confirmed: Counted::default(),
             failures: 0,
             resyncs: 0,
             trimmed: None,
@@ -253,13 +257,13 @@ impl Writer {
     /// deposed leader can confirm none. The caller does the appending, and retries while the database is away.
     ///
     /// # Errors
-    /// Only `Broken`, if this process no longer leads or its cache has failed.
+    /// `Deposed` or `Broken`, if this process no longer leads or its cache has failed.
     pub fn confirm(&self) -> Result<(), StoreError> {
         let state = self.mirror.state.lock();
         let (entries, groups) = (state.queue.pushed, state.queue.groups);
         drop(state);
         let mut appender = self.appender.lock();
-        while appender.confirmed.0 < entries || appender.confirmed.1 <= groups {
+        while appender.confirmed.entries < entries || appender.confirmed.groups <= groups {
             self.check()?;
             let attempt = self.attempt(&mut appender);
             if appender.failures > 0 || attempt.is_err() {
@@ -297,12 +301,12 @@ impl Writer {
         if bytes >= self.mirror.sizes().group_bytes as u64 / 2 {
             self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
         }
-        if appender.confirmed.0 < appender.formed.0 {
+        if appender.confirmed.entries < appender.formed.entries {
             self.filled_group.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
         let wall_ms = self.mirror.now().wall_ms;
-        self.mirror.state.lock().unconfirmed.confirm(appender.confirmed.0, appender.chain.confirmed, wall_ms);
+        self.mirror.state.lock().unconfirmed.confirm(appender.confirmed.entries, appender.chain.confirmed, wall_ms);
         self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
         self.renewed_mono_ms.store(began_mono_ms, Ordering::Relaxed);
         self.journal_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -321,8 +325,10 @@ impl Writer {
                 self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
                 return Ok(false);
             }
-            Resync::Overtaken | Resync::Trimmed => self.end_with(Fate::HandedOn, DEPOSED),
-            Resync::Ended(why) => self.end_with(Fate::InDoubt, &why),
+            Resync::Overtaken | Resync::Trimmed => {
+                self.end_with(Fate::HandedOn, StoreError::Deposed(DEPOSED.to_owned()))
+            }
+            Resync::Ended(why) => self.end_with(Fate::InDoubt, StoreError::Broken(why)),
         }
         Ok(true)
     }
@@ -339,8 +345,8 @@ impl Writer {
             drop(queue.take(setup.sizes.group_bytes));
         }
         queue.groups += 1;
-        appender.formed = (queue.taken(), queue.groups);
-        while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.0).is_some() {
+        appender.formed = Counted { entries: queue.taken(), groups: queue.groups };
+        while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.entries).is_some() {
             self.rules_group.store(end.number + 1, Ordering::Relaxed);
         }
         let wall_ms = queue.time_of_taken(setup.timing.now().wall_ms);
@@ -421,12 +427,17 @@ impl Writer {
 
     /// Makes every [`confirm`](Self::confirm) fail from now on, also one that is retrying.
     pub fn end(&self, why: &str) {
-        self.ended.get_or_init(|| why.to_owned());
+        self.end_after(&StoreError::Broken(why.to_owned()));
     }
 
-    fn end_with(&self, fate: Fate, why: &str) {
+    /// Like [`end`](Self::end), with the error that has stopped the leader.
+    pub fn end_after(&self, error: &StoreError) {
+        self.ended.get_or_init(|| if error.is_fatal() { error.clone() } else { StoreError::Broken(error.to_string()) });
+    }
+
+    fn end_with(&self, fate: Fate, error: StoreError) {
         self.fate.get_or_init(|| fate);
-        self.end(why);
+        self.ended.get_or_init(|| error);
     }
 
     /// Whether the confirmed groups may now exist nowhere but in this process. `is_silent` says that the database has not
@@ -439,18 +450,22 @@ impl Writer {
         }
     }
 
-    /// Fails with `Broken` if the process must restart.
+    /// Fails if the process must restart.
     pub fn check(&self) -> Result<(), StoreError> {
-        self.ended.get().map_or_else(|| self.mirror.cache.check(), |why| Err(StoreError::Broken(why.clone())))
+        self.ended.get().map_or_else(|| self.mirror.cache.check(), |error| Err(error.clone()))
     }
 
     /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
     pub fn announce(&self, condition: Condition) -> Result<Roster, Unavailable> {
         let mut control = self.control.lock();
         // A row that was withdrawn must not come back.
-        self.ended.get().map_or(Ok(()), |why| Err(Unavailable::new(why.clone())))?;
+        if let Some(error) = self.ended.get() {
+            return Err(Unavailable::new(error.why().to_owned()));
+        }
         let roster = announce(&mut **control, &self.mirror.setup, (true, self.position()), condition)?;
-        roster.halted.iter().for_each(|reason| self.end_with(Fate::InDoubt, &halted_advice(reason)));
+        if let Some(reason) = &roster.halted {
+            self.end_with(Fate::InDoubt, StoreError::Broken(halted_advice(reason)));
+        }
         // What is appended during the call may be counted twice, but is never left out.
         let (counted, measured) = (self.journal_bytes(), control.bounds()?.bytes);
         self.journal_bytes.fetch_add(measured.wrapping_sub(counted), Ordering::Relaxed);
@@ -464,7 +479,7 @@ impl Writer {
         if !is_in(Bug::NameClosedBeforeStored) {
             names.open.insert(name);
         }
-        OpenName(Arc::clone(&self.names), name)
+        OpenName { names: Arc::clone(&self.names), name }
     }
 
     /// The lowest name that is unused or open.

@@ -7,8 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::members::advises_restore;
-use oncelog_cluster::{Follower, Limits, Mirror, Setup, Writer};
+use oncelog_cluster::{Follower, JoinError, Limits, Mirror, Setup, Writer};
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{
@@ -46,7 +45,7 @@ impl From<StartError> for NoLead {
 
 impl From<StoreError> for NoLead {
     fn from(error: StoreError) -> Self {
-        if matches!(error, StoreError::Broken(_)) { Self::Restart(error) } else { Self::Stop(error.into()) }
+        if error.is_fatal() { Self::Restart(error) } else { Self::Stop(error.into()) }
     }
 }
 
@@ -70,7 +69,7 @@ fn predecessor(data_dir: &Path) -> Option<i64> {
 }
 
 /// Frees the node id of a process that could not withdraw. A failure only makes a broker wait until that row expires.
-fn succeed(mut follower: Follower, setup: &Setup, predecessor: Option<i64>) -> Follower {
+fn free_node_id(mut follower: Follower, setup: &Setup, predecessor: Option<i64>) -> Follower {
     let note = setup.cache.create(&Path::new(CHUNKS).join(WRITER));
     drop(note.and_then(|file| file.write_at(&[IoSlice::new(&setup.writer.to_be_bytes())], 0)));
     predecessor.into_iter().for_each(|writer| drop(follower.withdraw(writer)));
@@ -102,13 +101,14 @@ impl Member {
         let (timing, contact) = (Arc::clone(membership.timing()), Some(self.contact.clone()));
         let setup = Setup { timing, contact, has_download_threads: true, ..setup };
         while !self.is_leaving.load(Ordering::Relaxed) {
-            match Follower::start(&setup) {
-                Err(StoreError::Busy(why)) => {
-                    metrics.set_halted(advises_restore(&why));
-                    membership.set_status(&why);
-                }
-                started => return Ok(succeed(started?, &setup, predecessor)),
-            }
+            let (why, is_halted) = match Follower::join(&setup) {
+                Ok(follower) => return Ok(free_node_id(follower, &setup, predecessor)),
+                Err(JoinError::NeedsRestore(why)) => (why, true),
+                Err(JoinError::Store(StoreError::Busy(why))) => (why, false),
+                Err(JoinError::Store(error)) => return Err(error.into()),
+            };
+            metrics.set_halted(is_halted);
+            membership.set_status(&why);
             setup.timing.pause(START_RETRY_MS);
         }
         Err(NoLead::Left)

@@ -100,7 +100,7 @@ impl Leader {
         let writer = Arc::downgrade(self.writer());
         Box::new(move |error| {
             if let Some((rescuer, writer)) = rescuer.upgrade().zip(writer.upgrade()) {
-                end_after(&writer, error);
+                writer.end_after(error);
                 // The caller may be async code, which must not call the bucket.
                 let finished = thread("rescue", move || rescuer.lock().finish()).map(JoinHandle::join);
                 if !matches!(finished, Ok(Ok(()))) {
@@ -190,7 +190,7 @@ impl Leader {
         self.stops.push(stop);
         let run = move || {
             let Err(error) = run_until_stopped(&mut || step(&leadership), &stopped) else { return };
-            end_after(&leadership.writer, &error);
+            leadership.writer.end_after(&error);
             router.get().and_then(Weak::upgrade).into_iter().for_each(|router| router.broken(&error));
         };
         thread(name, run).map(drop)
@@ -249,10 +249,6 @@ impl Leader {
             }
         }
     }
-}
-
-fn end_after(writer: &Writer, error: &StoreError) {
-    writer.end(&if let StoreError::Broken(why) = error { why.clone() } else { error.to_string() });
 }
 
 pub(super) fn run_until_stopped(

@@ -68,7 +68,11 @@ impl From<StoreError> for StartError {
                 "{error}: startup must write a little, and the disk reserve is used up: free some space where \
                  data_dir is, and start again"
             )),
-            StoreError::Busy(_) | StoreError::Damaged(_) | StoreError::Broken(_) => Self(error.to_string()),
+            StoreError::Busy(_)
+            | StoreError::Damaged(_)
+            | StoreError::Broken(_)
+            | StoreError::Deposed(_)
+            | StoreError::NewerFormat(_) => Self(error.to_string()),
         }
     }
 }

@@ -14,7 +14,7 @@ use nix::sys::signal::{SigSet, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use oncelog_cluster::{DEPOSED, is_deposed};
+use oncelog_cluster::DEPOSED;
 use oncelog_config::OnSyncFailure;
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
@@ -100,7 +100,7 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
         tracing::error!(%error, "storage failed while the broker stopped: ended without finishing, the next start recovers");
         std::process::exit(STOPPED);
     }
-    if is_deposed(error) {
+    if matches!(error, StoreError::Deposed(_)) {
         tracing::warn!("another broker has taken over: starting over as a follower");
     } else {
         tracing::error!(%error, ?policy, "storage failed: what is on disk is not known any more, starting over");
@@ -123,7 +123,7 @@ pub(super) fn follow_again() -> StartError {
         std::process::exit(STOPPED);
     }
     tracing::info!("starting over as a follower");
-    replace(&StoreError::Broken(DEPOSED.to_owned()), Now::default(), None);
+    replace(&StoreError::Deposed(DEPOSED.to_owned()), Now::default(), None);
     StartError("the broker has handed over, and could not start again as a follower".to_owned())
 }
 
@@ -131,8 +131,8 @@ pub(super) fn follow_again() -> StartError {
 fn replace(cause: &StoreError, now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
     let mut command = same_program();
-    command.env(COUNT, if is_deposed(cause) { 0 } else { before.saturating_add(1) }.to_string());
-    command.env(LOST_WRITES, if matches!(cause, StoreError::Broken(_)) { "1" } else { "0" });
+    command.env(COUNT, if matches!(cause, StoreError::Deposed(_)) { 0 } else { before.saturating_add(1) }.to_string());
+    command.env(LOST_WRITES, if cause.is_fatal() { "1" } else { "0" });
     if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
         command.env(DATA, fingerprint);
     }

@@ -5,7 +5,7 @@ use std::io;
 use rustix::io::Errno;
 
 /// A storage failure. It is never ignored and never reported as the client's mistake.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// The disk is full and nothing changed. The caller refuses the request or retries with back-off.
     #[error("no space left: {0}")]
@@ -20,14 +20,30 @@ pub enum StoreError {
     /// A flush or a write failed, so the state on disk is unknown. The process must restart.
     #[error("storage failed: {0}")]
     Broken(String),
+    /// Another process writes the data now, so this one must restart. Nothing has failed.
+    #[error("{0}")]
+    Deposed(String),
+    /// A newer release has written the data. Unlike damage, that must never be passed over for an older copy.
+    #[error("{0}")]
+    NewerFormat(String),
 }
 
 impl StoreError {
     /// The cause, without the words that name its kind.
     pub fn why(&self) -> &str {
         match self {
-            Self::Full(why) | Self::Busy(why) | Self::Damaged(why) | Self::Broken(why) => why,
+            Self::Full(why)
+            | Self::Busy(why)
+            | Self::Damaged(why)
+            | Self::Broken(why)
+            | Self::Deposed(why)
+            | Self::NewerFormat(why) => why,
         }
+    }
+
+    /// Whether this process may store nothing more, and must restart.
+    pub fn is_fatal(&self) -> bool {
+        matches!(self, Self::Broken(_) | Self::Deposed(_))
     }
 
     /// Classifies a failed write or metadata operation. A lack of resources is `Full` or `Busy`, and the rest is
@@ -43,7 +59,7 @@ impl StoreError {
     /// A failed flush is `Broken`, even with `ENOSPC`, because the page cache no longer matches the disk. Only the upload
     /// of a bulk file can be repeated.
     pub fn from_sync(what: &str, error: &io::Error) -> Self {
-        unavailable(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
+        carried(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
     }
 
     /// A failed read is `Damaged`, unless file descriptors or memory ran out. See also [`is_failed_read`].
@@ -68,13 +84,18 @@ fn busy(what: &str, error: &io::Error) -> Option<StoreError> {
         Some(Errno::MFILE) => "the limit of open files is reached: raise it for this process (ulimit -n, LimitNOFILE=)",
         Some(Errno::NFILE) => "the system's limit of open files is reached: raise fs.file-max",
         Some(Errno::NOMEM) => "the system has no memory left for it",
-        Some(_) | None => return unavailable(what, error),
+        Some(_) | None => return carried(what, error),
     };
     Some(StoreError::Busy(format!("{what}: {why}")))
 }
 
-fn unavailable(what: &str, error: &io::Error) -> Option<StoreError> {
-    let why = error.get_ref()?.downcast_ref::<Unavailable>()?;
+/// Recognizes the causes that a replicated disk passes through the interface of a file.
+fn carried(what: &str, error: &io::Error) -> Option<StoreError> {
+    let cause = error.get_ref()?;
+    if let Some(deposed @ StoreError::Deposed(_)) = cause.downcast_ref() {
+        return Some(deposed.clone());
+    }
+    let why = cause.downcast_ref::<Unavailable>()?;
     Some(StoreError::Busy(format!("{what}: {why}")))
 }
 

@@ -158,7 +158,7 @@ pub fn forget(disk: &dyn Disk) -> Result<(), StoreError> {
 
 /// Calls [`forget`] if the error that ends the process means that writes may be lost.
 pub fn forget_after(disk: &dyn Disk, error: &StoreError) {
-    if matches!(error, StoreError::Broken(_))
+    if error.is_fatal()
         && let Err(error) = forget(disk)
     {
         tracing::error!(%error, "remove this file before you start the broker, or it may take lost writes for damage");

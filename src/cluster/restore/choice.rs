@@ -6,7 +6,7 @@ use oncelog_store::StoreError;
 use super::refused;
 use crate::backend::Position;
 use crate::bucket::Bucket;
-use crate::format::{Retained, is_damage};
+use crate::format::Retained;
 use crate::manifest::Manifest;
 use crate::members::{DRAFT, halted_advice};
 use crate::tails::Moment;
@@ -43,7 +43,7 @@ pub(crate) fn choose(bucket: &Bucket, at_wall_ms: Option<i64>) -> Result<Choice,
         return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
     };
     let manifest = match bucket.manifest(moment.base.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
-        Err(error) if is_damage(&error) => return refused(format!("{error}: choose another time")),
+        Err(error @ StoreError::Damaged(_)) => return refused(format!("{error}: choose another time")),
         manifest => manifest?,
     };
     Ok(Choice { checkpoints, highest, newest, moment, manifest })
@@ -83,7 +83,7 @@ pub(super) fn find_rescues(bucket: &Bucket, newest: Retained) -> Result<Rescues,
                 found.newest_whole = manifest.checkpoints.last().map(in_order).map(|own| Rescued { own, manifest });
                 break;
             }
-            Err(error) if is_damage(&error) => found.damage = found.damage.or(Some(error.to_string())),
+            Err(error @ StoreError::Damaged(_)) => found.damage = found.damage.or(Some(error.to_string())),
             Err(error) => return Err(error),
         }
     }

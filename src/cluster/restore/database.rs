@@ -7,7 +7,7 @@ use crate::backend::{Bounds, Position, SharedJournal};
 use crate::bucket::Bucket;
 use crate::checkpoint::Checkpoint;
 use crate::follower::{Claimed, Follower};
-use crate::format::{Entry, Group, is_damage};
+use crate::format::{Entry, Group};
 use crate::garbage::KEEP_ALL;
 use crate::members::{DRAFT, halted_advice};
 use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
@@ -116,7 +116,7 @@ impl Database {
                 match Group::decode(row, self.known_format) {
                     Ok(group) if group.entries.contains(&Entry::Resign) => return Ok(true),
                     // Reading the journal reports damage.
-                    Err(error) if !is_damage(&error) => return Err(error),
+                    Err(error) if !matches!(error, StoreError::Damaged(_)) => return Err(error),
                     Ok(_) | Err(_) => {}
                 }
             }

@@ -12,7 +12,6 @@ use crate::backend::Position;
 use crate::bucket::BucketUsage;
 use crate::checkpoint::outline;
 use crate::follower::{Follower, STALE_BUCKET};
-use crate::format::is_damage;
 use crate::manifest::Manifest;
 use crate::members::LEFT;
 use crate::tails::{Moment, empty_cache};
@@ -160,7 +159,7 @@ impl Planner<'_> {
                     self.check_rescue_is_needless(rescues.damage)?;
                     return Ok(Latest::Journal(Box::new(follower)));
                 }
-                Err(error) if is_damage(&error) => {
+                Err(error @ StoreError::Damaged(_)) => {
                     self.give_up(&error.to_string(), "add --force to give up what only the journal has")?;
                 }
                 Err(error) => return Err(error),

@@ -34,8 +34,8 @@ pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), Sto
         for part in &topic.parts {
             let expired = match has_expired(router, *part, &retention, now) {
                 Ok(expired) => expired,
-                Err(error @ StoreError::Broken(_)) => return Err(error),
-                Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
+                Err(error) if error.is_fatal() => return Err(error),
+                Err(error) => {
                     tracing::warn!(part = part.0, %error, "retention cannot find the expired segments and will retry");
                     false
                 }

@@ -21,7 +21,6 @@ const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
 const OUTAGE_LEASES: i64 = 2;
-const READING: &str = "reading the journal";
 const FOLLOWING: &str = "following another broker";
 
 pub struct Candidate {
@@ -39,7 +38,7 @@ pub struct Candidate {
     /// How long it last took to read what the journal had at an announcement.
     catch_up_ms: i64,
     metrics: Arc<Metrics>,
-    status: String,
+    activity: Activity,
     /// What the last roster has shown: the advice for a halt, or that another process has this node id.
     obstacle: Option<Obstacle>,
 }
@@ -51,6 +50,14 @@ struct Renewal {
     behind_since_mono_ms: Option<i64>,
     end_mono_ms: i64,
     has_row: bool,
+}
+
+enum Activity {
+    /// It is more than a lease behind the journal's end.
+    Reading,
+    Following,
+    /// The last step has failed for this reason.
+    Retrying(String),
 }
 
 enum Obstacle {
@@ -84,16 +91,17 @@ impl Candidate {
             renewal: None,
             catch_up_ms: 0,
             metrics,
-            status: READING.to_owned(),
+            activity: Activity::Reading,
             obstacle: None,
         })
     }
 
     /// What this broker is doing, for an operator.
     pub fn status(&self) -> &str {
-        match &self.obstacle {
-            Some(Obstacle::Halted(why) | Obstacle::Namesake(why)) => why,
-            None => &self.status,
+        match (&self.obstacle, &self.activity) {
+            (Some(Obstacle::Halted(why) | Obstacle::Namesake(why)), _) | (None, Activity::Retrying(why)) => why,
+            (None, Activity::Reading) => "reading the journal",
+            (None, Activity::Following) => FOLLOWING,
         }
     }
 
@@ -133,9 +141,12 @@ impl Candidate {
         })
     }
 
-    fn retry(mut self: Box<Self>, status: String, now: Now) -> Candidacy {
+    fn retry(mut self: Box<Self>, why: String, now: Now) -> Candidacy {
         self.claim_mono_ms = now.mono_ms + (1 + OUTAGE_LEASES) * self.lease_ms;
-        (self.status, self.obstacle, self.renewal, self.announce_mono_ms) = (status, None, None, now.mono_ms);
+        self.activity = Activity::Retrying(why);
+        self.obstacle = None;
+        self.renewal = None;
+        self.announce_mono_ms = now.mono_ms;
         Candidacy::Follows(self, RETRY_MS)
     }
 
@@ -172,7 +183,7 @@ impl Candidate {
     fn note_group(&mut self) {
         self.claim_mono_ms = self.follower.mirror().now().mono_ms + self.lease_ms;
         let is_behind = self.lag_ms() > self.lease_ms;
-        (if is_behind { READING } else { FOLLOWING }).clone_into(&mut self.status);
+        self.activity = if is_behind { Activity::Reading } else { Activity::Following };
     }
 
     /// How far it is behind the journal's end, by its own clock alone.
@@ -211,16 +222,7 @@ impl Candidate {
         if is_admitted && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
-        let essence = |it: Condition| {
-            (
-                it.standing,
-                it.is_isolated,
-                it.fitness,
-                it.bucket,
-                it.served.map(|Served { partitions, .. }| partitions > 0),
-            )
-        };
-        own.is_some_and(|own| own.contact.is_some() && essence(own.condition) != essence(self.condition()))
+        own.is_some_and(|own| own.contact.is_some() && is_news(&own.condition, &self.condition()))
     }
 
     fn condition(&self) -> Condition {
@@ -247,11 +249,11 @@ impl Candidate {
         let (node, writer) = self.follower.mirror().member();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
         if !has_row && self.membership.view().is_open {
-            return Err(StoreError::Broken(format!("two processes have node id {node}, and {DEPOSED}")));
+            return Err(StoreError::Deposed(format!("two processes have node id {node}, and {DEPOSED}")));
         }
         let namesake = || {
             let why = format!("{FOLLOWING} with closed ports, because node id {node} is in use");
-            (!has_row && self.status == FOLLOWING).then_some(Obstacle::Namesake(why))
+            (!has_row && matches!(self.activity, Activity::Following)).then_some(Obstacle::Namesake(why))
         };
         self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
         if self.renewal.is_none() && roster.halted.is_none() {
@@ -263,4 +265,14 @@ impl Candidate {
         }
         Ok(())
     }
+}
+
+/// Whether a change is worth an announcement of its own. The lag and the counts change all the time.
+fn is_news(announced: &Condition, current: &Condition) -> bool {
+    let has_readers = |condition: &Condition| condition.served.map(|Served { partitions, .. }| partitions > 0);
+    announced.standing != current.standing
+        || announced.is_isolated != current.is_isolated
+        || announced.fitness != current.fitness
+        || announced.bucket != current.bucket
+        || has_readers(announced) != has_readers(current)
 }

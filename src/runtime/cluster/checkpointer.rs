@@ -77,7 +77,9 @@ impl Checkpointer {
     /// Runs one step if any is due, and returns the pause before the next call. After an error the process must restart.
     pub fn step(&mut self, now: Now) -> Result<u64, StoreError> {
         match self.try_step(now) {
-            Err(StoreError::Busy(why) | StoreError::Full(why) | StoreError::Damaged(why)) => {
+            Err(
+                StoreError::Busy(why) | StoreError::Full(why) | StoreError::Damaged(why) | StoreError::NewerFormat(why),
+            ) => {
                 self.leadership.set_problem(Upkeep::Checkpoint, Some(why));
                 Ok(RETRY_MS)
             }

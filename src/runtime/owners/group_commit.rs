@@ -378,11 +378,7 @@ impl GroupCommit {
                 written => written,
             };
             // The entries are in their files and cannot be refused any more.
-            written.map_err(|error| match error {
-                StoreError::Full(why) | StoreError::Busy(why) | StoreError::Damaged(why) | StoreError::Broken(why) => {
-                    StoreError::Broken(why)
-                }
-            })?;
+            written.map_err(|error| StoreError::Broken(error.why().to_owned()))?;
         }
         self.state.lock().journal.written(group);
         self.waiters.advance_with(group.last_entry, |waiters| {

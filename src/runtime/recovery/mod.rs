@@ -149,7 +149,9 @@ impl PartitionRecovery<'_> {
                     tracing::error!(part = part.0, why, "a partition that may hold transactions cannot be opened yet");
                     recovered.unopened.insert(part, (source, Vec::new()));
                 }
-                Err(error @ StoreError::Broken(_)) => return Err(error),
+                Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => {
+                    return Err(error);
+                }
             }
         }
         Ok(recovered)

@@ -7,6 +7,7 @@ fn errors_are_classified_by_cause_and_operation() {
         StoreError::Busy(_) => 'O',
         StoreError::Damaged(_) => 'D',
         StoreError::Broken(_) => 'B',
+        StoreError::Deposed(_) | StoreError::NewerFormat(_) => panic!("{error}"),
     };
     // Each row has the expected kind of error for a write, a read and a flush.
     let table = [

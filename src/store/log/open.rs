@@ -442,7 +442,7 @@ pub(super) fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, end: Off
         return error;
     }
     match store_reached(location, facts.point, end, Flush::Each) {
-        Err(broken @ StoreError::Broken(_)) => broken,
+        Err(broken) if broken.is_fatal() => broken,
         // A lack of resources must not hide the damage.
         Ok(()) | Err(_) => error,
     }

@@ -324,8 +324,9 @@ fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<
 fn ignore_disk_full(error: &StoreError) -> Result<Option<PathBuf>, StoreError> {
     match error {
         StoreError::Full(_) | StoreError::Busy(_) => Ok(None),
-        StoreError::Damaged(text) => Err(StoreError::Damaged(text.clone())),
-        StoreError::Broken(text) => Err(StoreError::Broken(text.clone())),
+        StoreError::Damaged(_) | StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_) => {
+            Err(error.clone())
+        }
     }
 }
 

@@ -52,6 +52,7 @@ mod tests {
             StoreError::Busy(_) => "busy",
             StoreError::Damaged(_) => "damaged",
             StoreError::Broken(_) => "broken",
+            StoreError::Deposed(_) | StoreError::NewerFormat(_) => panic!("{error}"),
         };
         for (code, fault, want) in [
             (ffi::SQLITE_FULL, None, "full"),

@@ -350,7 +350,7 @@ impl Cluster {
         let zombie = &mut self.zombies[chosen];
         if self.dice.once_in(2) {
             assert!(zombie.writer.confirm().is_err(), "a deposed leader confirms a group");
-        } else if !matches!(zombie.upkeep(true), Err(StoreError::Broken(_))) {
+        } else if !matches!(zombie.upkeep(true), Err(StoreError::Broken(_) | StoreError::Deposed(_))) {
             return Ok(());
         }
         self.zombies.remove(chosen);

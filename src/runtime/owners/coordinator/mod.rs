@@ -434,7 +434,12 @@ impl Coordinator {
                 self.disk_full = Some(reason);
                 self.store_one_by_one(steps, now).map(SmallVec::from_vec)
             }
-            Err(error @ (StoreError::Broken(_) | StoreError::Damaged(_))) => Err(error),
+            Err(
+                error @ (StoreError::Damaged(_)
+                | StoreError::Broken(_)
+                | StoreError::Deposed(_)
+                | StoreError::NewerFormat(_)),
+            ) => Err(error),
         }
     }
 
@@ -459,7 +464,12 @@ impl Coordinator {
                     let first = matches!(step, Step::Decide(_));
                     if first { &mut undone } else { &mut all }.push(refused);
                 }
-                Err(error @ (StoreError::Broken(_) | StoreError::Damaged(_))) => return Err(error),
+                Err(
+                    error @ (StoreError::Damaged(_)
+                    | StoreError::Broken(_)
+                    | StoreError::Deposed(_)
+                    | StoreError::NewerFormat(_)),
+                ) => return Err(error),
             }
         }
         undone.append(&mut all);

@@ -266,7 +266,12 @@ impl Damages {
             Err(StoreError::Damaged(why)) if is_failed_read(&why) && attempts < RECALL_ATTEMPTS => {
                 Earlier::Unread { why, attempts: attempts + 1 }
             }
-            Err(StoreError::Damaged(why) | StoreError::Broken(why)) => {
+            Err(
+                StoreError::Damaged(why)
+                | StoreError::Broken(why)
+                | StoreError::Deposed(why)
+                | StoreError::NewerFormat(why),
+            ) => {
                 tracing::error!(why, "damage was found before this startup, but the list of its partitions is lost");
                 self.state.lock().fall_behind();
                 Earlier::Lost { why }

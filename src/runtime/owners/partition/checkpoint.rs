@@ -181,7 +181,7 @@ impl PartitionOwner {
                 Ok(())
             }
             Ok(None) => Ok(()),
-            Err(error @ StoreError::Broken(_)) => Err(error),
+            Err(error) if error.is_fatal() => Err(error),
             Err(error) => {
                 self.warn("no recovery point: recovery after a crash will take longer", &error);
                 Ok(())

@@ -55,8 +55,8 @@ impl PartitionOwner {
         }
         match self.log.roll(now.wall_ms) {
             Ok(()) => {}
-            Err(error @ StoreError::Broken(_)) => return Err(error),
-            Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
+            Err(error) if error.is_fatal() => return Err(error),
+            Err(error) => {
                 self.warn("no new segment", &error);
             }
         }
@@ -81,10 +81,8 @@ impl PartitionOwner {
         match self.log.apply(&mut change) {
             Ok(true) => Ok(Answer::Applied),
             Ok(false) => Ok(Answer::Refused(change, None)),
-            Err(error @ StoreError::Broken(_)) => Err(error),
-            Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                Ok(Answer::Refused(change, Some(error)))
-            }
+            Err(error) if error.is_fatal() => Err(error),
+            Err(error) => Ok(Answer::Refused(change, Some(error))),
         }
     }
 }

@@ -343,12 +343,12 @@ impl Lifecycle {
                 "{} could not be read earlier and can be read now; a restart puts it back into service",
                 source.dir.display()
             ))),
-            Err(error @ StoreError::Broken(_)) => Err(error),
+            Err(error) if error.is_fatal() => Err(error),
             Err(StoreError::Damaged(why)) if !is_failed_read(&why) => {
                 tracing::error!(part = self.part.0, why, "a partition that could not be read is damaged too");
                 Ok(())
             }
-            Err(StoreError::Damaged(_) | StoreError::Full(_) | StoreError::Busy(_)) => {
+            Err(_) => {
                 self.reread = Some(Reread::after(last.pause_ms.saturating_mul(2), now));
                 Ok(())
             }
@@ -456,7 +456,9 @@ impl Lifecycle {
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => {
                 self.settings.events.warnings().storage_error("partition not opened", self.part, &error, now);
             }
-            Err(error @ StoreError::Broken(_)) => return Err(error),
+            Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => {
+                return Err(error);
+            }
         }
         Ok(())
     }

@@ -28,8 +28,8 @@ impl PartitionOwner {
         let log_start = match self.expired(&retention, now, buffer) {
             Ok(Some(log_start)) => log_start,
             Ok(None) => return Ok(()),
-            Err(error @ StoreError::Broken(_)) => return Err(error),
-            Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
+            Err(error) if error.is_fatal() => return Err(error),
+            Err(error) => {
                 self.warn("retention cannot find the expired segments and will retry", &error);
                 return Ok(());
             }
@@ -54,7 +54,12 @@ impl PartitionOwner {
             match self.log.roll(now.wall_ms) {
                 Ok(()) => return Ok(Some(end)),
                 Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => self.warn("no new segment", &error),
-                Err(error @ (StoreError::Damaged(_) | StoreError::Broken(_))) => return Err(error),
+                Err(
+                    error @ (StoreError::Damaged(_)
+                    | StoreError::Broken(_)
+                    | StoreError::Deposed(_)
+                    | StoreError::NewerFormat(_)),
+                ) => return Err(error),
             }
         }
         Ok(Some(active).filter(|active| self.log.drops_below(*active)))
@@ -144,8 +149,8 @@ impl PartitionOwner {
         };
         let point = match point {
             Ok(point) => point,
-            Err(error @ StoreError::Broken(_)) => return Err(error),
-            Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
+            Err(error) if error.is_fatal() => return Err(error),
+            Err(error) => {
                 self.warn("nothing removed: no snapshot of the producers", &error);
                 None
             }

@@ -129,10 +129,8 @@ impl PartitionOwner {
         }
         match self.write(&buffer, now) {
             Ok(appended) => self.after_write(&mut buffer, appended, &mut turn),
-            Err(error @ StoreError::Broken(_)) => return Err(error),
-            Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                self.after_failed_write(&mut buffer, &error, &mut turn)?
-            }
+            Err(error) if error.is_fatal() => return Err(error),
+            Err(error) => self.after_failed_write(&mut buffer, &error, &mut turn)?,
         }
         Ok(turn)
     }

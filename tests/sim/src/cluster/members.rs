@@ -127,7 +127,7 @@ impl World {
                 Ok(Candidacy::Follows(candidate, _)) => member.candidate = candidate,
                 Ok(Candidacy::Leads(_)) => panic!("a leader that lives is deposed by node {}", member.process.node),
                 // Its row has expired during a pause, and a newer process has it.
-                Err(StoreError::Broken(why)) if why.contains("two processes") => return None,
+                Err(StoreError::Deposed(why)) if why.contains("two processes") => return None,
                 Err(error) => panic!("a follower fails: {error}"),
             },
         }

@@ -120,7 +120,7 @@ impl World {
                 self.confirmed = self.confirmed.min(own);
                 Role::Leads(Box::new(Leadership::new(writer, membership, &config.cluster)))
             }
-            Err(StoreError::Broken(_)) => Role::Down,
+            Err(StoreError::Broken(_) | StoreError::Deposed(_)) => Role::Down,
             Err(error) => panic!("a follower fails: {error}"),
         }
     }

@@ -35,7 +35,9 @@ impl PartitionOwner {
                 turn.damaged = Some(why);
                 MarkerStatus::Parked
             }
-            Err(error @ StoreError::Broken(_)) => return Err(error),
+            Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => {
+                return Err(error);
+            }
         };
         if !buffer.decision_ids.is_empty() {
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(
@@ -82,7 +84,7 @@ impl PartitionOwner {
                 turn.damaged = Some(why);
                 Ok(CaughtUp::No)
             }
-            Err(error @ StoreError::Broken(_)) => Err(error),
+            Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => Err(error),
         }
     }
 
