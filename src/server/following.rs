@@ -1,4 +1,4 @@
-//! The first part of a broker's life in cluster mode: it follows until it may lead.
+//! The first part of a broker's life in cluster mode: it joins, and starts the threads of a follower.
 
 use std::io::IoSlice;
 use std::path::Path;
@@ -7,12 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Follower, JoinError, Limits, Mirror, Setup, Writer};
+use oncelog_cluster::{Follower, JoinError, Mirror, Setup};
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{
-    BucketProbe, Candidacy, Candidate, Contact, Membership, Opening, Warming, metered_journal, metered_objects,
-};
+use oncelog_runtime::cluster::{BucketProbe, Contact, Membership, Warming, metered_journal, metered_objects};
 use oncelog_store::StoreError;
 use oncelog_store::disk::read_file;
 use oncelog_store::names::{CACHE, CHUNKS};
@@ -77,23 +75,8 @@ fn free_node_id(mut follower: Follower, setup: &Setup, predecessor: Option<i64>)
 }
 
 impl Member {
-    /// Follows until this broker's claim is confirmed. This blocks, perhaps for as long as the process lives.
-    pub(super) fn follow(&self, back_ends: BackEnds) -> Result<Arc<Writer>, NoLead> {
-        let follower = self.join(back_ends)?;
-        let mirror = Arc::clone(follower.mirror());
-        let (Limits { cache_bytes, journal_bytes, .. }, position) = (mirror.limits(), follower.position().number);
-        let (cluster_id, node_id) = (mirror.cluster_id(), self.config.cluster.node_id);
-        tracing::info!(cluster_id, node_id, position, cache_bytes, journal_bytes, "joined the cluster");
-        if self.config.cluster.relax_acls {
-            tracing::warn!(
-                "cluster.relax_acls lets this broker lead whatever its acl. settings are: remove it after the change"
-            );
-        }
-        let _threads = self.start_threads(&mirror)?;
-        self.stand(follower).inspect_err(|_| mirror.close_downloads())
-    }
-
-    fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
+    /// Tries until the database and the bucket let this broker in.
+    pub(super) fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
         let Self { config, clock, metrics, membership, .. } = self;
         let (connect, objects) = (metered_journal(connect, metrics, clock), metered_objects(objects, metrics, clock));
         let predecessor = predecessor(&config.data_dir);
@@ -115,7 +98,7 @@ impl Member {
     }
 
     /// The downloads go on when the broker leads. Dropping the result ends the warming and the probes.
-    fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<[Sender<()>; 2], StartError> {
+    pub(super) fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<[Sender<()>; 2], StartError> {
         for _ in 0..DOWNLOAD_THREADS {
             let mirror = Arc::clone(mirror);
             thread("downloads", move || mirror.run_downloads())?;
@@ -127,30 +110,5 @@ impl Member {
         let (stop_probe, stopped) = channel();
         thread("bucket-probe", move || run_until_stopped(&mut || Ok(probe.step()), &stopped).unwrap_or_default())?;
         Ok([stop, stop_probe])
-    }
-
-    fn stand(&self, follower: Follower) -> Result<Arc<Writer>, NoLead> {
-        let (Self { config, metrics, membership, .. }, timing) = (self, self.membership.timing());
-        let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
-        let ((to_open, openings), (to_finish, opened)) = (channel::<Opening>(), channel());
-        thread("open-logs", move || drop(openings.iter().try_for_each(|opening| to_finish.send(opening.run()))))?;
-        while !self.is_leaving.load(Ordering::Relaxed) {
-            let pause_ms;
-            (candidate, pause_ms) = match candidate.step(timing.now())? {
-                Candidacy::Follows(candidate, pause_ms) => (candidate, pause_ms),
-                Candidacy::Leads(writer) => return Ok(writer),
-            };
-            let sent = candidate
-                .exchange_logs(opened.try_iter())
-                .into_iter()
-                .try_for_each(|it| to_open.send(it).map_err(drop));
-            sent.map_err(|()| StoreError::Broken("the thread that opens logs has ended".to_owned()))?;
-            membership.set_status(candidate.status());
-            timing.pause(pause_ms);
-        }
-        if let Err(why) = candidate.withdraw() {
-            tracing::debug!(%why, "this broker's row is left to expire");
-        }
-        Err(NoLead::Left)
     }
 }

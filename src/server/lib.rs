@@ -18,6 +18,7 @@ mod missing_data;
 mod observer;
 mod program;
 mod published_settings;
+mod recovery;
 mod restart;
 mod serve;
 mod serving;
@@ -25,6 +26,7 @@ mod settings;
 mod shutdown;
 mod sockets;
 mod startup;
+mod take_over;
 mod threads;
 mod wrong_listener;
 

@@ -17,8 +17,8 @@
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
 //!
-//! In cluster mode, steps 3 and 4 are replaced: the broker follows the cluster's journal until it may lead (`following.rs`),
-//! and meanwhile passes its clients on to the leader (`member_ports.rs`). It confirms what recovery has changed before step 7.
+//! In cluster mode, steps 3 and 4 are replaced: the broker follows the cluster's journal until it may lead, and `take_over.rs`
+//! tells the rest.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -26,70 +26,45 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use super::recovery::{Inputs, Recovered, open_data_dir, recover};
+use super::take_over::take_over;
 use tokio::sync::watch;
 use tracing::Span;
 
 use oncelog_broker::api::{self, Ctx, Handlers};
 use oncelog_broker::telemetry::{self, Traces};
 use oncelog_clock::Clock;
-use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
-use oncelog_config::{Config, Durability, ListenerName, MarkerSync};
-use oncelog_engine::catalog::{Catalog, Topic};
-use oncelog_engine::coordinator::CoordinatorState;
-use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::Rows;
-use oncelog_engine::log::Incarnations;
-use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::{SortedMap, TopicId};
+use oncelog_config::{Config, ListenerName, MarkerSync};
 use oncelog_http::admin::{self, Ops};
 use oncelog_http::console;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::{Broker, Identity};
 use oncelog_runtime::cluster::Leadership;
 use oncelog_runtime::dead_letters;
-use oncelog_runtime::events::history::History;
-use oncelog_runtime::events::{Events, TxnTracer};
-use oncelog_runtime::owners::coordinator::{Coordinator, CoordinatorSettings};
+use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::owners::faults::Faults;
-use oncelog_runtime::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use oncelog_runtime::owners::partition::{CHECKPOINT_BYTES, PartitionSettings, checkpoint_bytes_within};
-use oncelog_runtime::recovery::PartitionRecovery;
 use oncelog_runtime::scheduler::inbox::Inbox;
-use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
-use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
-use oncelog_store::journal::{self, OpenedJournal};
-use oncelog_store::log::{case_of, remove_leftovers};
-use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve};
+use oncelog_store::meta::CoordinatorStore;
 use oncelog_store::names::UNUSED;
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::space::Space;
-use oncelog_store::this_boot;
 use oncelog_wire::Api;
 
-use super::cluster::BackEnds;
-use super::following::{Member, NoLead};
 use super::http_ports::HttpTls;
-use super::leader::Leader;
 use super::listener_security::Keys;
 use super::member_ports::ClusterPorts;
 use super::serving::{Serving, Shared};
-use super::settings::{PartitionSources, coordinator_limits, defaults, partition_settings, space_limits};
+use super::settings::PartitionSources;
 use super::shutdown::stop_owners;
 use super::sockets::{self, BoundSockets, Ports};
-use super::threads::on_thread;
-use super::{Dependencies, Running, StartError, Threads, Wrap, check, declared, declared_access, restart};
+use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access};
 
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
-/// How many times to retry a commit that a cluster's store is too busy for.
-const BUSY_TRIES: u32 = 600;
-const BUSY_PAUSE: Duration = Duration::from_millis(100);
 
 /// What a startup and its process tell each other.
 #[derive(Default)]
@@ -151,7 +126,7 @@ pub(super) async fn open(
         declared::check(&config)?;
         let is_leaving = Arc::clone(&progress.is_leaving);
         let mut ports = Box::new(ClusterPorts::new((&config, &clock), &shared, sockets, (keys, http_tls), is_leaving)?);
-        let lead = take_over(ports.member.clone(), inputs, (back_ends, wrap_disk), &on_broken);
+        let lead = take_over(ports.member.clone(), inputs, back_ends, wrap_disk, &on_broken);
         let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else {
             ports.close().await;
             return Ok(None);
@@ -258,259 +233,11 @@ fn open_if_empty(sockets: BoundSockets, root: &Path, is_listening: &AtomicBool) 
     sockets.listen().map(Ports::Open)
 }
 
-/// A data directory whose rows can be read, before recovery.
-struct DataDir {
-    disk: Arc<dyn Disk>,
-    space: Arc<Space>,
-    rows: RowStore,
-    boot: Boot,
-    flush_rows: FlushRows,
-    checkpoint_bytes: u64,
-}
-
-enum RowStore {
-    /// Its journal is still to be replayed.
-    Local(Box<Meta>),
-    Cluster(ClusterRows, Box<LoadedRows>),
-}
-
-/// What recovery needs besides the data.
-struct Inputs {
-    config: Arc<Config>,
-    clock: Clock,
-    shared: Shared,
-    wrap_store: Wrap<Box<dyn CoordinatorStore>>,
-    traces: Option<Arc<Traces>>,
-    history: Option<Arc<History>>,
-}
-
 fn new_metrics(config: &Config) -> Result<Arc<Metrics>, StartError> {
     let apis: Vec<(i16, &'static str)> = Api::ALL.iter().map(|api| (api.key(), api.name())).collect();
     let metrics = Metrics::new(config, &apis).map_err(|error| StartError(format!("metrics: {error}")))?;
     metrics.hide_state();
     Ok(Arc::new(metrics))
-}
-
-/// Steps 3 to 6 in cluster mode. Returns `None` if the broker has left before it came to lead.
-async fn take_over(
-    member: Member,
-    inputs: Inputs,
-    (back_ends, wrap_disk): (Option<BackEnds>, Wrap<Arc<dyn Disk>>),
-    on_broken: &OnBroken,
-) -> Result<Option<(Recovered, Leader)>, StartError> {
-    let back_ends = back_ends.map_or_else(|| BackEnds::of(&member.config.cluster).map_err(StartError), Ok)?;
-    // The back ends block, which async code must not.
-    let lead = move || {
-        let (writer, config) = (member.follow(back_ends)?, &member.config);
-        let mut leader = Leader::start(Arc::clone(&writer), &member)?;
-        let recovered = open_cluster(config, &writer, wrap_disk).and_then(|data_dir| recover(inputs, data_dir));
-        match recovered.and_then(|recovered| leader.finish_recovery(config).map(|()| recovered)) {
-            Ok(recovered) => Ok((recovered, leader)),
-            Err(error) => {
-                let why = writer.check().map_or_else(NoLead::from, |()| error.into());
-                leader.rescue();
-                Err(why)
-            }
-        }
-    };
-    match on_thread("follow", lead).await? {
-        Ok(led) => Ok(Some(led)),
-        Err(NoLead::Left) => Ok(None),
-        Err(NoLead::Stop(error)) => Err(error),
-        Err(NoLead::Restart(error)) => {
-            on_broken(&error);
-            Err(error.into())
-        }
-    }
-}
-
-/// Reads the rows as the journal has left them, and begins this leader's incarnation.
-fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn Disk>>) -> Result<DataDir, StartError> {
-    let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
-    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
-    let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
-    let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
-    let checkpoint_bytes = checkpoint_bytes_within(writer.mirror().limits().cache_bytes);
-    let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
-    // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
-    let measured = Arc::clone(&space);
-    let flush_rows = Arc::new(move || {
-        writer.confirm()?;
-        measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
-    });
-    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes })
-}
-
-/// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
-fn open_data_dir(
-    config: &Config,
-    clock: &Clock,
-    wrap_disk: Wrap<Arc<dyn Disk>>,
-    traces: Option<&Arc<Traces>>,
-) -> Result<DataDir, StartError> {
-    let disk = wrap_disk(Arc::new(OsDisk::new(&config.data_dir).map_err(|error| StartError(error.to_string()))?));
-    let fresh_cluster_id = topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes()));
-    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
-    let wall_ms = clock.now().wall_ms;
-    if restart::may_have_lost_writes() {
-        // The previous process may have been unable to do this on its failing disk.
-        this_boot::forget(&*disk)?;
-    }
-    let open = || Meta::open(&disk, &config.data_dir, &fresh_cluster_id, wall_ms);
-    let (meta, boot, wal) = stage(traces, "open data directory")
-        .in_scope(|| match open() {
-            Err(StoreError::Full(_)) if space.spend_reserve()? => open(),
-            opened => opened,
-        })
-        .inspect_err(|error| this_boot::forget_after(&*disk, error))?;
-    restart::record_data_dir(&boot.cluster_id, &disk);
-    log_opened(&boot, config);
-    let (rows, flush_rows) = (RowStore::Local(Box::new(meta)), Arc::new(move || wal.sync()));
-    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes: CHECKPOINT_BYTES })
-}
-
-/// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
-fn log_opened(boot: &Boot, config: &Config) {
-    let (clean, incarnation, durability) = (boot.clean, boot.starts.current(), config.durability);
-    let (cluster_id, path) = (&boot.cluster_id, config.data_dir.display());
-    if boot.found == DirContents::Empty {
-        let hint = "if there should be data, check that its volume is mounted";
-        tracing::info!(%path, %cluster_id, "starting with an empty data directory; {hint}");
-    }
-    tracing::info!(clean, incarnation, ?durability, %cluster_id, "data directory opened");
-    if boot.cache == CacheTrust::Assumed {
-        tracing::warn!(
-            "the file system can neither evict meta.db from the page cache nor bypass the cache: startup had to trust the cache"
-        );
-    }
-}
-
-/// The recovered state, all of it on disk. No thread uses it yet.
-struct Recovered {
-    state: CoordinatorState,
-    store: Box<dyn CoordinatorStore>,
-    settings: CoordinatorSettings,
-    catalog: Arc<Catalog>,
-    partitions: Arc<Partitions>,
-    sources: PartitionSources,
-    space: Arc<Space>,
-    events: Events,
-    boot: Boot,
-}
-
-/// Steps 4 to 6: brings `meta.db` and the logs into agreement.
-fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
-    let (
-        Inputs { config, clock, shared, wrap_store, traces, history },
-        DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes },
-    ) = (inputs, data_dir);
-    let (config, Shared { metrics, connected, .. }) = (&*config, shared);
-    let span = stage(traces.as_ref(), "recover");
-    let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
-    let events = Events::new(Arc::clone(&metrics)).with_connected(connected).with_tracer(tracer).with_history(history);
-    let defaults = defaults(config, case_of(&*disk)?);
-    defaults.levels.check().map_err(StartError)?;
-    let settings = CoordinatorSettings::new(config, boot.starts.current(), defaults.clone());
-
-    // 4. Replay the journal.
-    let failed = |error: &StoreError| this_boot::forget_after(&*disk, error);
-    let (store, OpenedJournal { journal, rows, logs, this_boot }) =
-        span.in_scope(|| replay_journal(config, &disk, &space, rows)).inspect_err(failed)?;
-
-    // 5. Load the coordinator's state.
-    let mut state = CoordinatorState::load(rows, &settings.groups, clock.now())
-        .with_limits(coordinator_limits(config))
-        .with_policy(config.groups.policy());
-
-    // 6. Recover the partitions.
-    let storage = CommitStorage {
-        disk: Arc::clone(&disk),
-        space: Arc::clone(&space),
-        flush_rows: Arc::clone(&flush_rows),
-        durability: config.durability,
-        is_replicated: config.cluster.is_enabled,
-    };
-    let commits = GroupCommit::new(journal, storage, clock.clone(), metrics);
-    let part_settings = PartitionSettings {
-        checkpoint_bytes,
-        ..partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot)
-    };
-    let mut store = with_reserve(wrap_store(store), &part_settings);
-    let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
-    let catalog = Arc::clone(state.stored_catalog());
-    remove_deleted_topics(&*disk, &catalog, &boot.starts).inspect_err(failed)?;
-    let sources = PartitionSources { disk: Arc::clone(&disk), defaults, clean: boot.clean };
-    let recovery = PartitionRecovery {
-        coordinator: &mut state,
-        store: &mut |rows| commit_at_startup(&mut *store, rows, config).and_then(|()| flush_rows()),
-        disk: &*disk,
-        settings: &part_settings,
-        clean: boot.clean,
-        source: &|_, row| sources.of(&catalog, row),
-        replayed: &logs,
-        now: clock.now(),
-    };
-    span.in_scope(|| recovery.run(&partitions)).inspect_err(failed)?;
-    drop(span);
-    partitions.damages().recall(&disk, &|part| partitions.slot(part).is_some());
-    part_settings.this_boot.record_reconciled().inspect_err(failed)?;
-    Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })
-}
-
-/// A cluster refuses commits while its replica of `meta.db` is behind, as it can be when a restore changes every row.
-fn commit_at_startup(store: &mut dyn CoordinatorStore, rows: &Rows, config: &Config) -> Result<(), StoreError> {
-    for _ in 0..BUSY_TRIES {
-        match store.commit(rows) {
-            Err(StoreError::Busy(_)) if config.cluster.is_enabled => std::thread::sleep(BUSY_PAUSE),
-            committed => return committed.map(drop),
-        }
-    }
-    store.commit(rows).map(drop)
-}
-
-fn replay_journal(
-    config: &Config,
-    disk: &Arc<dyn Disk>,
-    space: &Space,
-    rows: RowStore,
-) -> Result<(Box<dyn CoordinatorStore>, OpenedJournal), StoreError> {
-    let mut meta = match rows {
-        RowStore::Local(meta) => meta,
-        RowStore::Cluster(store, rows) => return Ok((Box::new(store), OpenedJournal::without_files(*rows))),
-    };
-    let bytes = match config.durability {
-        Durability::Strict => u64::try_from(config.storage.journal_bytes).unwrap_or(0),
-        Durability::Relaxed => 0,
-    };
-    let opened = journal::start(disk, space, &mut *meta, uuid::Uuid::new_v4().as_u64_pair().1, bytes)?;
-    Ok((meta, opened))
-}
-
-/// Wraps the store so that it uses the reserve on a full disk, and skips checkpoints while a backup copies it.
-fn with_reserve(store: Box<dyn CoordinatorStore>, settings: &PartitionSettings) -> Box<dyn CoordinatorStore> {
-    let backups = Arc::clone(&settings.backups);
-    Box::new(StoreWithReserve::new(store, Arc::clone(&settings.space), Box::new(move || backups.keeps_meta())))
-}
-
-/// Removes the files of topics whose deletion the previous process did not finish.
-fn remove_deleted_topics(disk: &dyn Disk, catalog: &Catalog, starts: &Incarnations) -> Result<(), StoreError> {
-    let leftovers = remove_leftovers(disk, starts, &dirs(catalog))?;
-    if !leftovers.removed.is_empty() {
-        tracing::info!(directories = ?leftovers.removed, "removed what was left of deleted topics");
-    }
-    if !leftovers.kept.is_empty() {
-        tracing::warn!(directories = ?leftovers.kept, "directories of topics that meta.db does not know are kept");
-    }
-    Ok(())
-}
-
-/// Maps the directory of every partition to its topic.
-fn dirs(catalog: &Catalog) -> SortedMap<String, TopicId> {
-    let of = |topic: &Arc<Topic>| {
-        let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
-        (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
-    };
-    catalog.iter().flat_map(of).collect()
 }
 
 /// Step 7: connects the coordinator and the partitions through a router, and starts their threads.

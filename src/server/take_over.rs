@@ -1,0 +1,152 @@
+//! How a follower becomes the leader. [`take_over`] runs these steps in order:
+//!
+//! 1. **Join.** Empty the cache, and load the newest checkpoint from the bucket (`Follower::join`).
+//! 2. **Follow.** Apply the journal from there. Meanwhile the ports serve Fetch and pass all else to the leader
+//!    (`member_ports.rs`).
+//! 3. **Claim.** After a lease of silence or a resignation, append a claim directly after the last group that was read.
+//!    `Candidate::step` decides when, and `Follower::claim` appends. The journal takes only one successor of a group, which
+//!    fences the old leader and every rival. A loser goes on following.
+//! 4. **Keep the lead.** Start the heartbeat at once, so that a long recovery does not look like silence.
+//! 5. **Open the rows,** and send the commit that begins this leader's incarnation.
+//! 6. **Recover** as a single node does after a power cut, because every prefix of the journal is such a state.
+//! 7. **Confirm** what recovery has changed, and start the checkpoints.
+//!
+//! Startup then starts the owners, and the ports hand their open connections to them. If a step after the claim fails, the
+//! confirmed state is saved to the bucket, and the process restarts as a follower or stops.
+
+use super::cluster::BackEnds;
+use super::following::{Member, NoLead};
+use super::leader::Leader;
+use super::recovery::{DataDir, Inputs, Recovered, RowStore, recover};
+use super::settings::space_limits;
+use super::threads::on_thread;
+use super::threads::thread;
+use super::{StartError, Wrap};
+use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
+use oncelog_cluster::{Follower, Limits};
+use oncelog_config::Config;
+use oncelog_runtime::cluster::{Candidacy, Candidate, Opening};
+use oncelog_runtime::owners::partition::checkpoint_bytes_within;
+use oncelog_runtime::scheduler::router::OnBroken;
+use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
+use oncelog_store::meta::{Boot, CacheTrust, DirContents};
+use oncelog_store::space::Space;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::channel;
+
+/// Returns `None` if the broker was asked to leave before it came to lead.
+pub(super) async fn take_over(
+    member: Member,
+    inputs: Inputs,
+    back_ends: Option<BackEnds>,
+    wrap_disk: Wrap<Arc<dyn Disk>>,
+    on_broken: &OnBroken,
+) -> Result<Option<(Recovered, Leader)>, StartError> {
+    let back_ends = back_ends.map_or_else(|| BackEnds::of(&member.config.cluster).map_err(StartError), Ok)?;
+    // The back ends block, which async code must not.
+    match on_thread("follow", move || run_steps(&member, inputs, back_ends, wrap_disk)).await? {
+        Ok(led) => Ok(Some(led)),
+        Err(NoLead::Left) => Ok(None),
+        Err(NoLead::Stop(error)) => Err(error),
+        Err(NoLead::Restart(error)) => {
+            on_broken(&error);
+            Err(error.into())
+        }
+    }
+}
+
+/// This blocks, perhaps for as long as the process lives.
+fn run_steps(
+    member: &Member,
+    inputs: Inputs,
+    back_ends: BackEnds,
+    wrap_disk: Wrap<Arc<dyn Disk>>,
+) -> Result<(Recovered, Leader), NoLead> {
+    // 1. Join.
+    let follower = member.join(back_ends)?;
+    let mirror = Arc::clone(follower.mirror());
+    log_joined(&follower, &member.config);
+
+    // 2 and 3. Follow, and claim.
+    let follower_threads = member.start_threads(&mirror)?;
+    let writer = follow_until_claimed(member, follower).inspect_err(|_| mirror.close_downloads())?;
+    drop(follower_threads);
+
+    // 4. Keep the lead.
+    let mut leader = Leader::start(Arc::clone(&writer), member)?;
+
+    // 5 to 7. Open the rows, recover, and confirm.
+    let recovered = open_cluster(&member.config, &writer, wrap_disk)
+        .and_then(|data_dir| recover(inputs, data_dir))
+        .and_then(|recovered| leader.finish_recovery(&member.config).map(|()| recovered));
+    match recovered {
+        Ok(recovered) => Ok((recovered, leader)),
+        Err(error) => {
+            let why = writer.check().map_or_else(NoLead::from, |()| error.into());
+            leader.rescue();
+            Err(why)
+        }
+    }
+}
+
+fn log_joined(follower: &Follower, config: &Config) {
+    let Limits { cache_bytes, journal_bytes, .. } = follower.mirror().limits();
+    let cluster_id = follower.mirror().cluster_id();
+    let node_id = config.cluster.node_id;
+    let position = follower.position().number;
+    tracing::info!(cluster_id, node_id, position, cache_bytes, journal_bytes, "joined the cluster");
+    if config.cluster.relax_acls {
+        tracing::warn!(
+            "cluster.relax_acls lets this broker lead whatever its acl. settings are: remove it after the change"
+        );
+    }
+}
+
+/// Returns when this broker's claim is confirmed.
+fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Writer>, NoLead> {
+    let Member { config, metrics, membership, is_leaving, .. } = member;
+    let timing = membership.timing();
+    let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
+    let (to_open, openings) = channel::<Opening>();
+    let (to_finish, opened) = channel();
+    thread("open-logs", move || drop(openings.iter().try_for_each(|opening| to_finish.send(opening.run()))))?;
+    while !is_leaving.load(Ordering::Relaxed) {
+        let pause_ms = match candidate.step(timing.now())? {
+            Candidacy::Leads(writer) => return Ok(writer),
+            Candidacy::Follows(next, pause_ms) => {
+                candidate = next;
+                pause_ms
+            }
+        };
+        for opening in candidate.exchange_logs(opened.try_iter()) {
+            if to_open.send(opening).is_err() {
+                return Err(StoreError::Broken("the thread that opens logs has ended".to_owned()).into());
+            }
+        }
+        membership.set_status(candidate.status());
+        timing.pause(pause_ms);
+    }
+    if let Err(why) = candidate.withdraw() {
+        tracing::debug!(%why, "this broker's row is left to expire");
+    }
+    Err(NoLead::Left)
+}
+
+/// Reads the rows as the journal has left them, and begins this leader's incarnation.
+fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn Disk>>) -> Result<DataDir, StartError> {
+    let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
+    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
+    let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
+    let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
+    let checkpoint_bytes = checkpoint_bytes_within(writer.mirror().limits().cache_bytes);
+    let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
+    // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
+    let measured = Arc::clone(&space);
+    let flush_rows = Arc::new(move || {
+        writer.confirm()?;
+        measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
+    });
+    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes })
+}
