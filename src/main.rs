@@ -1,9 +1,9 @@
 //! The oncelog binary: arguments, configuration, run, exit code.
 
+mod allocator;
 mod cli;
 
 use std::io::{self, Write};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -17,22 +17,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 const BUILD: BuildFacts = BuildFacts { revision: env!("BUILT_FROM_REVISION"), rustc: env!("BUILT_WITH_RUSTC") };
-
-/// Makes the allocator return free memory at once. By default it waits a second, and can hold several times the memory
-/// in use.
-const ALLOCATOR_ENV: [(&str, &str); 2] = [("MIMALLOC_PURGE_DELAY", "0"), ("MIMALLOC_ALLOW_THP", "0")];
-
-/// Below this memory limit, returning memory at once is worth its CPU cost.
-const LITTLE_MEMORY_BYTES: i64 = 2 << 30;
-
-/// The allocator gives a block of this size pages of its own, and looks for memory to return whenever it frees pages.
-const OWN_PAGES_BYTES: usize = 1 << 20;
-/// This is longer than the allocator keeps free memory.
-const RETURN_INTERVAL: Duration = Duration::from_millis(1_200);
 
 /// How long shutdown waits for threads that are still reading files.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -94,8 +79,9 @@ fn run() -> Result<(), Failure> {
                 drop(writeln!(io::stderr(), "oncelog: the process has another name since its restart: {error}"));
             }
             let loaded = load(&flags)?;
-            // This may replace the process, which would lose a signal that a handler had already recorded.
-            tune_allocator(loaded.config.memory.limit_bytes);
+            if let Err(error) = allocator::fit_to(loaded.config.memory.limit_bytes) {
+                drop(writeln!(io::stderr(), "oncelog: uses more memory than necessary: huge pages stay on: {error}"));
+            }
             oncelog_server::register_signals()
                 .map_err(|error| Failure::System(format!("cannot register signal handlers: {error}")))?;
             serve(loaded)
@@ -203,30 +189,6 @@ fn raise_open_files() {
     }
 }
 
-/// Executes the program again with the allocator's variables, which are read before `main`. It does nothing if one of
-/// them is already set.
-fn tune_allocator(limit_bytes: i64) {
-    let is_set = ALLOCATOR_ENV.iter().any(|(name, _)| std::env::var_os(name).is_some());
-    if is_set || !(1..LITTLE_MEMORY_BYTES).contains(&limit_bytes) {
-        return;
-    }
-    // `exec` returns only if it fails. The broker then runs with the allocator's defaults.
-    let error = oncelog_server::same_program().envs(ALLOCATOR_ENV).exec();
-    drop(writeln!(
-        io::stderr(),
-        "oncelog: uses more memory than necessary: cannot restart with allocator settings: {error}"
-    ));
-}
-
-/// The allocator has no thread of its own, so an idle broker would keep all that startup or the last request has freed. Its
-/// call for this needs `unsafe`.
-async fn return_free_memory() {
-    loop {
-        tokio::time::sleep(RETURN_INTERVAL).await;
-        drop(std::hint::black_box(Vec::<u8>::with_capacity(OWN_PAGES_BYTES)));
-    }
-}
-
 /// Logs the memory limit, its origin and its largest shares.
 fn log_memory(loaded: &LoadedConfig) {
     let Config { memory, net, .. } = &loaded.config;
@@ -270,7 +232,7 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
         .build()
         .map_err(|error| Failure::System(format!("the threads that serve clients cannot start: {error}")))?;
     let dependencies = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
-    runtime.spawn(return_free_memory());
+    runtime.spawn(allocator::return_free_memory());
     let ended = runtime.block_on(oncelog_server::serve(loaded.config, dependencies));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     telemetry.finish();

@@ -165,6 +165,13 @@ fn the_program_has_one_kind_of_ordered_map() {
     none(&wrong);
 }
 
+#[test]
+fn only_the_allocator_has_unsafe_code() {
+    let has_unsafe = |(_, text): &(PathBuf, String)| text.contains("unsafe_code");
+    let found: Vec<PathBuf> = rust("src").into_iter().filter(has_unsafe).map(|(path, _)| path).collect();
+    assert_eq!(found, [Path::new("src/allocator.rs")]);
+}
+
 /// A file that no `mod` names is not compiled, and nobody notices.
 #[test]
 fn every_file_is_named_by_a_mod() {

@@ -53,7 +53,7 @@ use oncelog_store::meta::CoordinatorStore;
 
 pub use check::check;
 pub use cluster::{BackEnds, open_bucket, open_database};
-pub use program::{restore_name, same_program};
+pub use program::restore_name;
 pub use restart::register_signals;
 pub use serve::serve;
 pub use startup::start;

@@ -14,7 +14,7 @@ const NAME: &str = "_ONCELOG_NAME";
 
 /// Returns the command to `exec`. It never runs a binary that has replaced ours, because an upgrade should follow a
 /// clean shutdown and is the operator's decision.
-pub fn same_program() -> Command {
+pub(crate) fn same_program() -> Command {
     let identity = |path: &Path| path.metadata().map(|found| (found.dev(), found.ino()));
     let is_ours = |path: &PathBuf| matches!((identity(path), identity(Path::new(RUNNING))), (Ok(a), Ok(b)) if a == b);
     let in_place = std::env::current_exe().ok().filter(is_ours);
@@ -31,7 +31,7 @@ pub fn same_program() -> Command {
     command
 }
 
-/// Takes the name that the process had before [`same_program`], by which `ps` and `pgrep` find it. Call it on the main
+/// Takes the name that the process had before `same_program`, by which `ps` and `pgrep` find it. Call it on the main
 /// thread.
 pub fn restore_name() -> std::io::Result<()> {
     let Ok(name) = std::env::var(NAME) else { return Ok(()) };

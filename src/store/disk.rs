@@ -36,12 +36,6 @@ pub trait File: Send + Sync {
         write_and_sync(self, blocks, pos)
     }
 
-    /// Overwrites a few bytes that exist in the file's first 4 KiB, as [`write_at`](Self::write_at) would. It is faster
-    /// if it is done often. The file must not be shortened afterwards.
-    fn overwrite(&self, bytes: &[u8], pos: u64) -> io::Result<()> {
-        self.write_at(&[IoSlice::new(bytes)], pos)
-    }
-
     /// Reads from `pos` until `buf` is full or the file ends. Returns the number of bytes read.
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize>;
 

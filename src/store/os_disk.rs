@@ -8,7 +8,6 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use nix::sys::resource::{UsageWho, getrusage};
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
-use vm_memory::{FileOffset, MmapRegion, VolatileMemory};
 
 use crate::disk::{Disk, File, SyncAll, write_and_sync};
 
@@ -104,7 +103,6 @@ impl OsDisk {
         Ok(Arc::new(OsFile {
             fd,
             direct: OnceLock::new(),
-            front: OnceLock::new(),
             root_fd: Arc::clone(&self.root_fd),
             path: path.to_path_buf(),
         }))
@@ -255,8 +253,6 @@ struct OsFile {
     fd: OwnedFd,
     /// A second descriptor whose writes go straight to the device, where the file system allows that.
     direct: OnceLock<Option<OwnedFd>>,
-    /// The first page, mapped into memory where that is safe.
-    front: OnceLock<Option<Box<MmapRegion>>>,
     root_fd: Arc<OwnedFd>,
     path: PathBuf,
 }
@@ -265,14 +261,6 @@ struct OsFile {
 const DIRECT_BYTES: usize = 4096;
 
 impl OsFile {
-    /// A store into a mapping has no error code: if the file system needs space for it and has none, the process gets
-    /// SIGBUS. So only ext4 gets one, which always overwrites in place. XFS does not after a copy that shares the blocks.
-    fn map_front(&self) -> Option<Box<MmapRegion>> {
-        let size = usize::try_from(self.size().ok()?).ok().filter(|_| file_system(&self.fd) == Some(EXT4))?;
-        let file = FileOffset::new(self.fd.try_clone().ok()?.into(), 0);
-        MmapRegion::from_file(file, size.min(DIRECT_BYTES)).ok().map(Box::new)
-    }
-
     /// Fills `buf` by reading the enclosing aligned blocks from the `O_DIRECT` descriptor `fd`.
     fn read_aligned(&self, fd: &OwnedFd, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let step = u64::try_from(DIRECT_BYTES).unwrap_or(1);
@@ -333,15 +321,6 @@ impl File for OsFile {
             }
             Some(Err(error)) => Err(error.into()),
         }
-    }
-
-    fn overwrite(&self, bytes: &[u8], pos: u64) -> io::Result<()> {
-        let front = self.front.get_or_init(|| self.map_front()).as_ref();
-        match front.and_then(|front| front.get_slice(usize::try_from(pos).ok()?, bytes.len()).ok()) {
-            Some(mapped) => mapped.copy_from(bytes),
-            None => self.write_at(&[IoSlice::new(bytes)], pos)?,
-        }
-        Ok(())
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {

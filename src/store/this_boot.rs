@@ -131,7 +131,7 @@ impl ThisBoot {
     /// Records how many commits have been written to `meta.db`.
     pub fn record_commits(&self, commits: u64) -> Result<(), StoreError> {
         let Some(open) = &self.0 else { return Ok(()) };
-        unless_full(open.file.overwrite(&encode(open.seed, commits.cast_signed()), COMMITS_AT))
+        unless_full(open.file.write_at(&[IoSlice::new(&encode(open.seed, commits.cast_signed()))], COMMITS_AT))
     }
 
     /// See [`forget_after`].

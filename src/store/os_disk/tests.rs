@@ -67,19 +67,3 @@ fn nothing_is_done_to_a_directory_that_was_not_opened() {
     assert_eq!(there("t-0/a"), "theirs");
     assert!(ours.list(Path::new("")).unwrap().is_empty());
 }
-
-#[test]
-fn an_overwrite_is_in_the_file_at_once() {
-    let root = tempfile::tempdir().unwrap();
-    let disk = OsDisk::new(root.path()).unwrap();
-    let (file, mut wanted) = (disk.create(Path::new("a")).unwrap(), vec![1; 24]);
-    file.write_at(&[IoSlice::new(&wanted)], 0).unwrap();
-    // The last place is beyond the size that the file had at the first overwrite.
-    for (at, byte) in [(12, 2), (0, 3), (12, 4), (30, 5)] {
-        file.overwrite(&[byte; 12], at as u64).unwrap();
-        wanted[at..at + 12].fill(byte);
-        file.write_at(&[IoSlice::new(&[9; 12])], wanted.len() as u64).unwrap();
-        wanted.extend([9; 12]);
-        assert_eq!(crate::disk::read_file(&disk, Path::new("a"), u64::MAX).unwrap(), wanted);
-    }
-}
