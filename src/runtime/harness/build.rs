@@ -147,6 +147,17 @@ impl Harness {
     }
 
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
+        let (partitions, coordinator) = self.recover(clean)?;
+        let part = |(part, (shared, lifecycle))| {
+            (part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None })
+        };
+        self.parts = partitions.into_lifecycles().into_iter().map(part).collect();
+        self.owner = Some(coordinator);
+        Ok(())
+    }
+
+    /// Runs recovery, and returns the owners to a caller that schedules them. The harness must have none.
+    pub fn recover(&mut self, clean: bool) -> Result<(Partitions, Coordinator), StoreError> {
         if let Db::Cluster { take_over, writer } = &mut self.db {
             let (leader, cache) = take_over(self.now);
             (*writer, self.disk) = (Some(leader), cache);
@@ -199,13 +210,8 @@ impl Harness {
         self.commits().confirm_sent()?;
         self.part_settings.this_boot.record_reconciled()?;
         self.written = store.written();
-        let part = |(part, (shared, lifecycle))| {
-            (part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None })
-        };
-        self.parts = partitions.into_lifecycles().into_iter().map(part).collect();
         let events = self.part_settings.events.clone();
-        self.owner = Some(Coordinator::new(coordinator, store, settings, events));
-        Ok(())
+        Ok((partitions, Coordinator::new(coordinator, store, settings, events)))
     }
 
     /// Opens the coordinator's store and replays the journal.

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use crate::waiting::wakeup::Wakeup;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_clock::Clock;
@@ -64,7 +65,7 @@ pub struct GroupCommit {
     metrics: Arc<Metrics>,
     state: Mutex<State>,
     waiters: FlushQueue<Waiter>,
-    writer: Condvar,
+    writer: Wakeup,
     settler: Condvar,
     decided_mono_ms: AtomicI64,
 }
@@ -135,7 +136,7 @@ impl Drop for Batching<'_> {
         state.demand.batching -= 1;
         if state.is_awaited() {
             drop(state);
-            self.0.writer.notify_one();
+            self.0.writer.notify();
         }
     }
 }
@@ -151,7 +152,7 @@ impl GroupCommit {
             metrics,
             state,
             waiters: FlushQueue::new(0),
-            writer: Condvar::new(),
+            writer: Wakeup::default(),
             settler: Condvar::new(),
             decided_mono_ms: AtomicI64::new(i64::MIN),
         }
@@ -297,7 +298,7 @@ impl GroupCommit {
         state.demand.entry = state.demand.entry.max(entry);
         if state.demand.batching == 0 {
             drop(state);
-            self.writer.notify_one();
+            self.writer.notify();
         }
     }
 
@@ -332,8 +333,13 @@ impl GroupCommit {
 /// Writing.
 impl GroupCommit {
     /// Whether somebody waits for an entry that is in no group yet.
-    pub(crate) fn is_awaited(&self) -> bool {
+    pub fn is_awaited(&self) -> bool {
         self.state.lock().is_awaited()
+    }
+
+    #[cfg(any(test, feature = "testing"))]
+    pub fn writer_wakeup(&self) -> &Wakeup {
+        &self.writer
     }
 
     /// Returns `None` after [`close`](Self::close).
@@ -353,7 +359,7 @@ impl GroupCommit {
                     self.metrics.journal_stalled();
                 }
             }
-            is_overdue = self.writer.wait_for(&mut state, LAZY).timed_out();
+            is_overdue = self.writer.condvar().wait_for(&mut state, LAZY).timed_out();
         }
     }
 
@@ -416,12 +422,18 @@ impl GroupCommit {
             }
             let settles = (is_overdue || state.journal.is_settlement_due()) && !state.journal.must_grow();
             drop(state);
-            if settles {
-                self.settle()?;
-            }
-            is_growing = self.extend()?;
-            self.writer.notify_one();
+            is_growing = self.settle_and_extend(settles)?;
         }
+    }
+
+    /// One step of the settler. Returns whether the journal is growing.
+    pub fn settle_and_extend(&self, settles: bool) -> Result<bool, StoreError> {
+        if settles {
+            self.settle()?;
+        }
+        let is_growing = self.extend()?;
+        self.writer.notify();
+        Ok(is_growing)
     }
 
     /// See [`Journal::is_settlement_due`].
@@ -472,7 +484,7 @@ impl GroupCommit {
     /// Ends both threads. The writer first writes what it can.
     pub fn close(&self) {
         self.state.lock().demand.is_closed = true;
-        self.writer.notify_one();
+        self.writer.notify();
         self.settler.notify_one();
     }
 }

@@ -6,7 +6,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use crate::waiting::wakeup::Wakeup;
+use parking_lot::{Mutex, MutexGuard};
 
 use oncelog_clock::Clock;
 use oncelog_engine::Now;
@@ -28,7 +29,7 @@ const IDLE_MS: u16 = 200;
 /// Holds the coordinator's messages, and the coordinator itself between turns.
 pub struct Inbox {
     state: Mutex<InboxState>,
-    changed: Condvar,
+    changed: Wakeup,
     clock: Clock,
 }
 
@@ -100,7 +101,7 @@ impl Messages {
 impl Inbox {
     /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
     pub fn new(clock: Clock) -> Self {
-        Self { state: Mutex::default(), changed: Condvar::new(), clock }
+        Self { state: Mutex::default(), changed: Wakeup::default(), clock }
     }
 
     /// Queues a message. The caller must call [`request_turn`](Self::request_turn) after its last one.
@@ -114,7 +115,7 @@ impl Inbox {
         let (are_light, urgency) = (state.messages.are_light(), state.messages.urgency());
         drop(state);
         if !(are_light && router.rounds.offer_coordinator(urgency)) {
-            self.changed.notify_one();
+            self.changed.notify();
         }
     }
 
@@ -122,7 +123,7 @@ impl Inbox {
     pub fn wake_thread(&self) {
         // That thread may have made the offer itself, and releases the lock only when it waits.
         drop(self.state.lock());
-        self.changed.notify_one();
+        self.changed.notify();
     }
 
     /// Runs a turn on the calling thread, unless it could be long.
@@ -139,7 +140,7 @@ impl Inbox {
             is_light && *due_mono_ms > now.mono_ms && owner.commits_quickly()
         };
         let Some(mut owner) = owner.take_if(is_quick) else {
-            self.changed.notify_one();
+            self.changed.notify();
             return;
         };
         let messages = state.messages.take();
@@ -152,51 +153,90 @@ impl Inbox {
         state.owner = result.is_ok().then_some(owner);
         let is_left = !state.messages.queue.is_empty() && !router.rounds.offer_coordinator(Urgency::Now);
         if is_left || state.has_failed || state.due_mono_ms < state.wakes_mono_ms || state.wakes_mono_ms == i64::MAX {
-            self.changed.notify_one();
+            self.changed.notify();
         }
     }
+}
 
+/// What the coordinator's thread takes out of the inbox for one turn.
+pub struct ThreadTurn {
+    owner: Box<Coordinator>,
+    messages: Vec<CoordinatorMessage>,
+    /// Whether nothing has happened for [`IDLE_MS`].
+    is_idle: bool,
+}
+
+/// The coordinator's thread.
+impl Inbox {
     /// Runs turns until `Stop` arrives. Returns the store for a clean shutdown, or `None` if storage failed.
     pub fn run(&self, owner: Coordinator, router: &Router) -> Option<Box<dyn CoordinatorStore>> {
-        let (mut owner, backups) = (Box::new(owner), router.partitions.backups());
+        let mut owner = Box::new(owner);
         loop {
-            let (messages, idle);
-            (owner, messages, idle) = self.wait_for_work(owner, router)?;
-            let stop = messages.iter().any(|message| matches!(message, CoordinatorMessage::Stop));
-            let result = turn(&mut owner, messages, self.clock.now(), router)
-                .and_then(|()| backups.capture(&owner, &self.clock, &|unopened| router.partitions.files(unopened)))
-                .and_then(|()| if backups.keeps_meta() { Ok(()) } else { owner.maintain(idle) });
-            if let Err(error) = result {
-                router.broken(&error);
-                return None;
-            }
-            if stop {
+            let next = self.wait_for_turn(owner, router)?;
+            let stops = next.messages.iter().any(|message| matches!(message, CoordinatorMessage::Stop));
+            owner = self.run_turn(next, router).inspect_err(|error| router.broken(error)).ok()?;
+            if stops {
                 return Some(owner.into_store());
             }
         }
     }
 
-    /// Lends the owner to rounds until a message or deadline needs this thread. The flag is true after an idle period.
-    fn wait_for_work(
-        &self,
-        owner: Box<Coordinator>,
-        router: &Router,
-    ) -> Option<(Box<Coordinator>, Vec<CoordinatorMessage>, bool)> {
-        let (deadline, idle) = (owner.deadline_mono_ms(), Duration::from_millis(IDLE_MS.into()));
-        let wait = deadline.and_then(|at| self.clock.sleep_until(at)).map_or(idle, |until| until.min(idle));
-        let due_mono_ms = deadline.unwrap_or(i64::MAX);
-        let wakes_mono_ms = due_mono_ms.min(self.clock.mono_ms().saturating_add(IDLE_MS.into()));
+    pub fn run_turn(&self, next: ThreadTurn, router: &Router) -> Result<Box<Coordinator>, StoreError> {
+        let ThreadTurn { mut owner, messages, is_idle } = next;
+        turn(&mut owner, messages, self.clock.now(), router)?;
+        let backups = router.partitions.backups();
+        backups.capture(&owner, &self.clock, &|unopened| router.partitions.files(unopened))?;
+        if !backups.keeps_meta() {
+            owner.maintain(is_idle)?;
+        }
+        Ok(owner)
+    }
+
+    /// Lends the owner to rounds until a message or deadline needs this thread.
+    fn wait_for_turn(&self, owner: Box<Coordinator>, router: &Router) -> Option<ThreadTurn> {
+        let idle = Duration::from_millis(IDLE_MS.into());
+        let until_deadline = owner.deadline_mono_ms().and_then(|at| self.clock.sleep_until(at));
+        let wait = until_deadline.map_or(idle, |until| until.min(idle));
         let mut state = self.state.lock();
-        (state.owner, state.round_turns) = (Some(owner), 0);
-        (state.due_mono_ms, state.wakes_mono_ms) = (due_mono_ms, wakes_mono_ms);
-        let may_wait = state.messages.queue.is_empty()
-            || state.messages.are_light() && router.rounds.offer_coordinator(Urgency::Now);
-        let was_quiet = may_wait && self.changed.wait_for(&mut state, wait).timed_out();
+        let may_sleep = self.lend(&mut state, owner, router);
+        let was_quiet = may_sleep && self.changed.condvar().wait_for(&mut state, wait).timed_out();
+        self.take_back(state, was_quiet && wait == idle)
+    }
+
+    /// Returns whether the thread may sleep, because no message needs it.
+    fn lend(&self, state: &mut InboxState, owner: Box<Coordinator>, router: &Router) -> bool {
+        state.due_mono_ms = owner.deadline_mono_ms().unwrap_or(i64::MAX);
+        state.wakes_mono_ms = state.due_mono_ms.min(self.clock.mono_ms().saturating_add(IDLE_MS.into()));
+        state.owner = Some(owner);
+        state.round_turns = 0;
+        state.messages.queue.is_empty() || state.messages.are_light() && router.rounds.offer_coordinator(Urgency::Now)
+    }
+
+    /// Waits until no round has the owner. Returns `None` if a round's turn has failed.
+    fn take_back(&self, mut state: MutexGuard<'_, InboxState>, has_slept_long: bool) -> Option<ThreadTurn> {
         // From here on a round that returns the owner wakes this thread.
         state.wakes_mono_ms = i64::MAX;
-        self.changed.wait_while(&mut state, |state| state.owner.is_none() && !state.has_failed);
-        let was_idle = was_quiet && wait == idle && state.round_turns == 0;
-        Some((state.owner.take()?, state.messages.take(), was_idle))
+        self.changed.condvar().wait_while(&mut state, |state| state.owner.is_none() && !state.has_failed);
+        let is_idle = has_slept_long && state.round_turns == 0;
+        Some(ThreadTurn { owner: state.owner.take()?, messages: state.messages.take(), is_idle })
+    }
+}
+
+/// The two halves of the thread's wait, for the simulator.
+#[cfg(any(test, feature = "testing"))]
+impl Inbox {
+    /// Returns whether the thread now sleeps until its [`wakeup`](Self::wakeup).
+    pub fn begin_wait(&self, owner: Box<Coordinator>, router: &Router) -> bool {
+        let mut state = self.state.lock();
+        self.lend(&mut state, owner, router) && state.due_mono_ms > self.clock.mono_ms()
+    }
+
+    pub fn end_wait(&self) -> Option<ThreadTurn> {
+        self.take_back(self.state.lock(), false)
+    }
+
+    pub fn wakeup(&self) -> &Wakeup {
+        &self.changed
     }
 }
 

@@ -502,16 +502,26 @@ impl Partitions {
 
     fn work_from(&self, pool: Pool, first: Work, router: &Router) {
         for work in std::iter::once(first).chain(std::iter::from_fn(|| self.queue(pool).take())) {
-            let done = match work {
-                Work::Turn(slot) => self.turn_and_sync(&slot, router),
-                Work::Bulk(slot) if slot.claim_bulk() => self.turn_and_sync(&slot, router),
-                Work::Bulk(_) => Ok(()),
-                Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
-            };
-            if let Err(error) = done {
+            if let Err(error) = self.run(work, router) {
                 router.broken(&error);
                 return;
             }
+        }
+    }
+
+    /// Does what a thread of the pool would do next, and returns whether there was anything.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn work_once(&self, pool: Pool, router: &Router) -> Result<bool, StoreError> {
+        let Some(work) = self.queue(pool).try_take() else { return Ok(false) };
+        self.run(work, router).map(|()| true)
+    }
+
+    fn run(&self, work: Work, router: &Router) -> Result<(), StoreError> {
+        match work {
+            Work::Turn(slot) => self.turn_and_sync(&slot, router),
+            Work::Bulk(slot) if slot.claim_bulk() => self.turn_and_sync(&slot, router),
+            Work::Bulk(_) => Ok(()),
+            Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use oncelog_engine::Refusal;
+use oncelog_engine::known_bugs::{Bug, is_in};
 use parking_lot::Mutex;
 
 use oncelog_engine::ReplyTo;
@@ -64,7 +65,7 @@ impl PendingReplies {
         let mut shard = self.shard(to.0).lock();
         let Some(place) = shard.places.get_mut(place_of(to)) else { return };
         if let Place::Waiting(waiting, waker) = place
-            && *waiting == to
+            && (*waiting == to || is_in(Bug::LateReplyDelivered))
         {
             let waker = waker.take();
             *place = Place::Answered(reply);

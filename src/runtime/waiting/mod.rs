@@ -3,4 +3,5 @@
 pub mod flush_queue;
 pub mod futures;
 pub mod sleeper;
+pub mod wakeup;
 pub mod work_queue;

@@ -40,6 +40,11 @@ impl<T> WorkQueue<T> {
         }
     }
 
+    #[cfg(any(test, feature = "testing"))]
+    pub fn try_take(&self) -> Option<T> {
+        self.state.lock().waiting.pop_front()
+    }
+
     pub fn close(&self) {
         self.state.lock().open = false;
         self.changed.notify_all();

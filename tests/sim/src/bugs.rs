@@ -132,3 +132,10 @@ pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 6] = [
     (Bug::SilentMemberNotAwaited, "silent-member-not-awaited"),
     (Bug::LeaseRenewedWhileBehind, "lease-renewed-while-behind"),
 ];
+
+/// The bugs in which thread runs what, and in where a reply goes.
+pub const OF_SCHEDULER: [(Bug, &str); 3] = [
+    (Bug::HeldTurnsNotWoken, "held-turns-not-woken"),
+    (Bug::StandInLeavesWork, "stand-in-leaves-work"),
+    (Bug::LateReplyDelivered, "late-reply-delivered"),
+];

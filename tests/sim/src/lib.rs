@@ -15,6 +15,7 @@ pub mod points;
 pub mod process;
 pub mod reader;
 pub mod run;
+pub mod scheduler;
 pub mod seeds;
 pub mod sizes;
 pub mod swarm;

@@ -6,6 +6,7 @@ mod cluster;
 mod first_start;
 mod full_meta;
 mod restores;
+mod scheduler;
 
 use std::io::Write;
 use std::sync::Mutex;

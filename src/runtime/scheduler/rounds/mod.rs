@@ -26,7 +26,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
+use oncelog_engine::known_bugs::{Bug, is_in};
 use parking_lot::{Mutex, MutexGuard};
+use std::task::Context;
 use tokio::runtime::{Handle, Runtime};
 
 use oncelog_clock::Clock;
@@ -153,6 +155,9 @@ impl Rounds {
     }
 
     pub(crate) fn end_flush(&self) {
+        if is_in(Bug::HeldTurnsNotWoken) {
+            return self.queue.lock().release_turns();
+        }
         self.offer(|queue| {
             queue.release_turns();
             true
@@ -220,17 +225,20 @@ impl Rounds {
         matches!(queue.thread, Thread::Replaced(_))
     }
 
-    /// Waits for work. Returns false if there will be none.
-    async fn next(&self) -> bool {
-        poll_fn(|context| {
-            let mut queue = self.queue.lock();
-            if !queue.is_empty() || matches!(queue.thread, Thread::Absent) {
-                return Poll::Ready(!queue.is_empty());
-            }
-            queue.thread = Thread::Asleep(context.waker().clone());
-            Poll::Pending
-        })
-        .await
+    /// Is ready when there is work, and with false if there will be none.
+    pub fn poll_work(&self, context: &Context<'_>) -> Poll<bool> {
+        let mut queue = self.queue.lock();
+        if !queue.is_empty() || matches!(queue.thread, Thread::Absent) {
+            return Poll::Ready(!queue.is_empty());
+        }
+        queue.thread = Thread::Asleep(context.waker().clone());
+        Poll::Pending
+    }
+
+    /// Accepts work for a caller that plays the thread.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn open_without_thread(&self) {
+        self.queue.lock().thread = Thread::Awake;
     }
 }
 
@@ -241,7 +249,7 @@ pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock) {
     // budget, which would run out in the middle of a round.
     let task = runtime.spawn(tokio::task::coop::unconstrained(async move {
         let mut runner = Runner::new(&router, &clock);
-        while router.rounds.next().await {
+        while poll_fn(|context| router.rounds.poll_work(context)).await {
             runner.round();
             if !router.rounds.queue.lock().is_empty() {
                 // The requests that have arrived meanwhile join the next round.
@@ -264,7 +272,7 @@ pub struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    pub(crate) fn new(router: &'a Router, clock: &'a Clock) -> Self {
+    pub fn new(router: &'a Router, clock: &'a Clock) -> Self {
         Self { router, clock, connections: Vec::new(), partitions: Vec::new() }
     }
 
@@ -273,7 +281,9 @@ impl<'a> Runner<'a> {
         self.round();
         let mut queue = self.router.rounds.queue.lock();
         match &queue.thread {
-            Thread::Replaced(waker) if queue.is_empty() => queue.thread = Thread::Asleep(waker.clone()),
+            Thread::Replaced(waker) if queue.is_empty() || is_in(Bug::StandInLeavesWork) => {
+                queue.thread = Thread::Asleep(waker.clone())
+            }
             Thread::Replaced(_) => wake(queue, Thread::Awake),
             Thread::Absent | Thread::Asleep(_) | Thread::Awake => {}
         }
@@ -287,12 +297,12 @@ impl<'a> Runner<'a> {
         self.poll_connections();
     }
 
-    fn poll_connections(&mut self) {
+    pub fn poll_connections(&mut self) {
         std::mem::swap(&mut self.connections, &mut self.router.rounds.queue.lock().connections);
         self.connections.drain(..).for_each(|member| member.poll_in_round());
     }
 
-    fn run_turns(&mut self) {
+    pub fn run_turns(&mut self) {
         let router = self.router;
         if !router.rounds.queue.lock().has_turns() {
             return;

@@ -117,7 +117,7 @@ fn connections_beyond_the_size_of_a_round_run_on_their_tasks() {
 #[test]
 fn closed_rounds_finish_what_is_queued_and_take_no_more() {
     let rounds = open();
-    let next = || pin!(rounds.next()).poll(&mut Context::from_waker(Waker::noop()));
+    let next = || rounds.poll_work(&Context::from_waker(Waker::noop()));
     let (early, late) = (Connection::seated(&rounds), Connection::seated(&rounds));
     assert_eq!(next(), Poll::Pending);
     early.requests.send(Request::Light).unwrap();
@@ -155,7 +155,7 @@ fn a_thread_that_is_replaced_is_not_woken_by_work_but_by_the_close() {
     let (rounds, wakes) = (open(), Arc::new(Wakes::default()));
     assert!(!rounds.replace_thread(), "it is awake");
     let waker = Waker::from(Arc::clone(&wakes));
-    assert!(pin!(rounds.next()).poll(&mut Context::from_waker(&waker)).is_pending());
+    assert!(rounds.poll_work(&Context::from_waker(&waker)).is_pending());
     assert!(rounds.replace_thread() && rounds.offer_coordinator(Urgency::Now));
     assert_eq!(wakes.0.load(Ordering::Relaxed), 0);
     rounds.close();
@@ -172,7 +172,7 @@ fn a_turn_that_waits_for_the_next_flush_is_held_until_the_current_one_ends() {
     ] {
         let (rounds, wakes) = (open(), Arc::new(Wakes::default()));
         let waker = Waker::from(Arc::clone(&wakes));
-        assert!(pin!(rounds.next()).poll(&mut Context::from_waker(&waker)).is_pending());
+        assert!(rounds.poll_work(&Context::from_waker(&waker)).is_pending());
         rounds.begin_flush();
         assert!(offers.iter().all(|urgency| rounds.offer_coordinator(*urgency)));
         assert_eq!((wakes.0.load(Ordering::Relaxed) == 1, rounds.queue.lock().has_turns()), (runs, runs), "{offers:?}");
@@ -190,5 +190,5 @@ fn a_close_during_a_flush_releases_the_turns() {
     rounds.begin_flush();
     assert!(rounds.offer_coordinator(Urgency::NextFlush));
     rounds.close();
-    assert_eq!(pin!(rounds.next()).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(true));
+    assert_eq!(rounds.poll_work(&Context::from_waker(Waker::noop())), Poll::Ready(true));
 }
