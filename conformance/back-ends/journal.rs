@@ -17,8 +17,8 @@ pub(crate) const START: Position = Position { number: 0, writer: i64::MIN, lap: 
 /// The database must be empty.
 pub(crate) fn all(connect: Connect<'_>) {
     check("one of several racing brokers creates the cluster", || creation(connect));
-    check("a group is appended only after its predecessor", || appends(&mut *connect()));
-    check("a read ends at its limit, but returns a larger group", || large_reads(&mut *connect()));
+    check("a frame is appended only after its predecessor", || appends(&mut *connect()));
+    check("a read ends at its limit, but returns a larger frame", || large_reads(&mut *connect()));
     check("the ring turns, and a stale trim removes nothing", || ring(&mut *connect()));
     check("members, halts and a restore", || members(&mut *connect()));
     check("a member's row is withdrawn only by its writer, and forgotten only then", || withdrawal(&mut *connect()));
@@ -102,7 +102,7 @@ fn ring(journal: &mut dyn SharedJournal) {
         assert_eq!(journal.trim(Position { writer: 2, ..within }), Ok(false));
         assert_eq!(journal.trim(within), Ok(true));
         at = append(journal, within, lap + 1);
-        // The group that raises the lap is the last of its table, so a rival collides with it.
+        // The frame that raises the lap is the last of its table, so a rival collides with it.
         assert_eq!(journal.append(within, &successor(within, 2, lap)), Ok(false));
         assert_eq!(journal.read(within), Ok(vec![row_at(at)]));
         ends.push(within);
@@ -192,13 +192,13 @@ fn race(connect: Connect<'_>) {
     for (_, at) in &confirmed {
         assert_eq!(chain.insert(at.number, *at), None, "number {} was confirmed twice", at.number);
     }
-    // A group whose append failed may be in the chain without having been confirmed.
+    // A frame whose append failed may be in the chain without having been confirmed.
     for (after, at) in &confirmed {
         assert_eq!(chain.entry(after.number).or_insert(*after), after, "a fork before {at:?}");
     }
     let changes = confirmed.iter().filter(|(after, at)| after.writer != at.writer).count();
     assert!(changes >= 10 && chain.values().any(|at| at.lap == LAST_LAP), "the writers did not race");
-    println!("            {} groups, {changes} changes of writer", confirmed.len());
+    println!("            {} frames, {changes} changes of writer", confirmed.len());
 }
 
 /// Returns the confirmed appends. It pauses between a trim and the next append, and then goes on as if it still led.

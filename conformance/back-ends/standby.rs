@@ -35,7 +35,7 @@ pub(crate) fn all() {
         servers.primary.sql("ALTER ROLE oncelog RESET ALL");
     });
     check("a stalled commit is given up, and not canceled", || stalled_commit(&mut servers, &mut *both.journal()));
-    check("a promoted standby has every confirmed group", || fail_over(&mut servers, &mut *both.journal()));
+    check("a promoted standby has every confirmed frame", || fail_over(&mut servers, &mut *both.journal()));
     check("an old primary that runs on is left by every connection", old_primary_runs_on);
     check("an old primary that comes back is passed over", old_primary_returns);
     check("a take-over does not happen on a server that the journal has left", claim_on_old_primary);

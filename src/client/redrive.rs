@@ -23,10 +23,10 @@ use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Partitio
 const BATCH_BYTES: usize = 64 << 10;
 /// How many bytes of letters are held before their records are sent.
 const LETTER_BYTES: usize = 1 << 20;
-/// The records of a *round* of letters are sent before the time limit is checked again. A round that takes less than
+/// The records of a *pass* of letters are sent before the time limit is checked again. A pass that takes less than
 /// this doubles the number of letters in the next.
-const QUICK_ROUND: Duration = Duration::from_millis(250);
-const FIRST_ROUND: usize = 8;
+const QUICK_PASS: Duration = Duration::from_millis(250);
+const FIRST_PASS: usize = 8;
 /// Where a letter has no topic id, a record that is this much newer is another one, in a topic that was created again.
 const CLOCK_SKEW_MS: i64 = 60_000;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
@@ -115,8 +115,8 @@ struct Run<'a> {
     /// The letters whose records are not sent yet, by the partition of those records.
     letters: SortedMap<PartitionName, Vec<Letter>>,
     letter_bytes: usize,
-    /// How many letters the round has, and may have.
-    round: (usize, usize),
+    /// How many letters the pass has, and may have.
+    pass: (usize, usize),
     /// `None` for a partition that does not exist.
     targets: SortedMap<PartitionName, Option<Target>>,
     taken: u64,
@@ -148,7 +148,7 @@ impl Redrive<'_> {
             done,
             letters,
             letter_bytes: 0,
-            round: (0, FIRST_ROUND),
+            pass: (0, FIRST_PASS),
             targets: SortedMap::new(),
             taken: 0,
             batch: Vec::new(),
@@ -217,7 +217,7 @@ impl Run<'_> {
                 return Ok(Some(record.offset));
             }
             self.take(&record);
-            if self.letter_bytes >= LETTER_BYTES || self.round.0 >= self.round.1 {
+            if self.letter_bytes >= LETTER_BYTES || self.pass.0 >= self.pass.1 {
                 self.send_letters().await?;
             }
         }
@@ -245,7 +245,7 @@ impl Run<'_> {
         });
         let letter =
             Letter { offset, written_ms: record.timestamp, topic_id: header(TOPIC_ID_HEADER).map(str::to_owned), copy };
-        self.round.0 += 1;
+        self.pass.0 += 1;
         self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
         (self.taken, self.letter_bytes) = (self.taken + 1, self.letter_bytes + record.size);
         Some(())
@@ -259,8 +259,8 @@ impl Run<'_> {
                 None => letters.iter().try_for_each(|letter| self.lose(&part, letter.offset))?,
             }
         }
-        let (taken, limit) = self.round;
-        self.round = (0, if began.elapsed() < QUICK_ROUND { limit.max(2 * taken) } else { limit.div_ceil(2) });
+        let (taken, limit) = self.pass;
+        self.pass = (0, if began.elapsed() < QUICK_PASS { limit.max(2 * taken) } else { limit.div_ceil(2) });
         self.letter_bytes = 0;
         Ok(())
     }
@@ -316,7 +316,7 @@ impl Run<'_> {
         if may_skip { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) }
     }
 
-    /// Settles the letters whose records this fetch has or would have. The next letter is the last in `letters`.
+    /// Resolves the letters whose records this fetch has or would have. The next letter is the last in `letters`.
     async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
         if read.next == read.from {
             return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
@@ -328,17 +328,17 @@ impl Run<'_> {
             let contents = decompress(batch, self.plan.max_batch_bytes)?;
             let records: Vec<_> = contents.records().collect::<Result<_, _>>().map_err(ClientError::from)?;
             for record in records {
-                self.settle_below(record.offset, read, letters).await?;
+                self.resolve_below(record.offset, read, letters).await?;
                 while letters.last().is_some_and(|letter| letter.offset == record.offset) {
                     self.send_next(&read.part, letters, Some(&record)).await?;
                 }
             }
         }
-        self.settle_below(read.next, read, letters).await
+        self.resolve_below(read.next, read, letters).await
     }
 
     /// The records of these letters are aborted, or compaction has removed them.
-    async fn settle_below(
+    async fn resolve_below(
         &mut self,
         end: i64,
         read: &PartitionRead,

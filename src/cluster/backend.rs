@@ -6,18 +6,18 @@ use bytes::Bytes;
 
 pub use oncelog_store::error::{Outage, Unavailable};
 
-/// Identifies a group of the journal.
+/// Identifies a frame of the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Position {
-    /// One more than that of the group before.
+    /// One more than that of the frame before.
     pub number: i64,
-    /// The random number of the process that formed the group.
+    /// The random number of the process that formed the frame.
     pub writer: i64,
-    /// Modulo 3, the table that holds the group's successor. Two successors therefore always collide.
+    /// Modulo 3, the table that holds the frame's successor. Two successors therefore always collide.
     pub lap: i64,
 }
 
-/// A group as the database stores it.
+/// A frame as the database stores it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
     pub at: Position,
@@ -61,16 +61,16 @@ pub struct Roster {
 }
 
 pub const MEMBER_MS: i64 = 5_000;
-/// [`SharedJournal::read`] returns at most this much, or one group.
+/// [`SharedJournal::read`] returns at most this much, or one frame.
 pub const READ_BYTES: usize = 8 << 20;
 
-/// One connection to the journal: a chain of groups in a ring of three tables. After `Unavailable`, the change that a call
+/// One connection to the journal: a chain of frames in a ring of three tables. After `Unavailable`, the change that a call
 /// asked for may have happened, or may still happen. The next call connects again.
 pub trait SharedJournal: Send {
     /// Returns `None` if the database holds no cluster.
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable>;
 
-    /// Creates the cluster with its first group in one transaction, unless the database holds one. The group goes into the
+    /// Creates the cluster with its first frame in one transaction, unless the database holds one. The frame goes into the
     /// table of its own lap.
     fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable>;
 

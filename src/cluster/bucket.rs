@@ -1,5 +1,5 @@
 //! The objects of one cluster: `ID/data/…` holds pieces, `ID/checkpoints/…` and `ID/rescues/…` manifests, `ID/tails/…` the
-//! groups before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
+//! frames before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
 
 use std::sync::Arc;
 

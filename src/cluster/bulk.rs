@@ -12,7 +12,7 @@ use bytes::Bytes;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::format::{Entry, FileNumber, Piece};
-use super::node::{Node, read_held};
+use super::node::{ReplicatedFile, read_held};
 use super::packing::pack;
 use super::spans::length;
 use super::writer::{OpenName, Writer};
@@ -24,13 +24,13 @@ const MEMORY_MS: u64 = 2_000;
 const MEASURED_MS: i64 = 60_000;
 
 /// Measures how far large appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
-/// Otherwise the database would always get that rate, and small commits would wait behind its large groups.
+/// Otherwise the database would always get that rate, and small commits would wait behind its large frames.
 #[derive(Default)]
 pub(super) struct Meter {
     ahead_bytes: u64,
     mono_ms: i64,
     is_beyond: bool,
-    /// The bytes per second of the last large group, and when it was confirmed.
+    /// The bytes per second of the last large frame, and when it was confirmed.
     measured: Option<(u64, i64)>,
 }
 
@@ -64,12 +64,12 @@ impl Writer {
         content.size - content.sent
     }
 
-    fn node(&self, file: FileNumber) -> Option<Arc<Node>> {
+    fn node(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
         self.mirror.state.lock().directory.node(file).cloned()
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
-    pub(super) fn prefers_upload(&self, node: &Node) -> bool {
+    pub(super) fn prefers_upload(&self, node: &ReplicatedFile) -> bool {
         let mut content = node.content.lock();
         let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
         content.metered = content.size;
@@ -94,7 +94,7 @@ pub struct Pack {
     object: OpenName,
     bytes: Bytes,
     /// The file of each piece, and how often it had been truncated.
-    files: Vec<(Arc<Node>, u64)>,
+    files: Vec<(Arc<ReplicatedFile>, u64)>,
     pieces: Vec<Piece>,
 }
 

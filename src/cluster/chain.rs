@@ -1,6 +1,6 @@
 //! One process's view of the journal's chain, and its repair after an error.
 //!
-//! A group is appended only directly after the group that its writer names. That alone fences a deposed leader, so safety
+//! A frame is appended only directly after the frame that its writer names. That alone fences a deposed leader, so safety
 //! needs no clock.
 
 use std::collections::VecDeque;
@@ -21,34 +21,34 @@ const REPLACED: &str = "the database now holds another cluster: check cluster.da
 pub(super) struct Chain {
     pub(super) journal: Box<dyn SharedJournal>,
     cluster_id: String,
-    /// The newest group that is known to be confirmed.
+    /// The newest frame that is known to be confirmed.
     pub(super) confirmed: Position,
-    /// The newest groups that were formed or read, each with its predecessor. All unconfirmed ones are among them.
+    /// The newest frames that were formed or read, each with its predecessor. All unconfirmed ones are among them.
     copies: VecDeque<(Position, Row)>,
     copies_bytes: usize,
     limit_bytes: usize,
     loss: Loss,
 }
 
-/// What the last resync has seen of a loss of confirmed groups that this chain cannot repair.
+/// What the last resync has seen of a loss of confirmed frames that this chain cannot repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Loss {
     None,
-    /// The journal ends before the oldest copy, and has ended with this group since then.
+    /// The journal ends before the oldest copy, and has ended with this frame since then.
     Short {
         last: Position,
         since_mono_ms: i64,
     },
-    /// The journal has other groups in their place.
+    /// The journal has other frames in their place.
     Forked,
 }
 
 /// What [`Chain::resync`] has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Resync {
-    /// The journal now ends with the chain's last group. `resent` confirmed groups had to be appended again.
+    /// The journal now ends with the chain's last frame. `resent` confirmed frames had to be appended again.
     Continues { resent: u64 },
-    /// Another writer has appended after the confirmed groups.
+    /// Another writer has appended after the confirmed frames.
     Overtaken,
     /// The confirmed position has been trimmed.
     Trimmed,
@@ -62,12 +62,12 @@ impl Chain {
         Self { journal, cluster_id, confirmed, copies: VecDeque::new(), copies_bytes: 0, limit_bytes, loss: Loss::None }
     }
 
-    /// The newest group that was formed or read.
+    /// The newest frame that was formed or read.
     pub(super) fn end(&self) -> Position {
         self.copies.back().map_or(self.confirmed, |(_, row)| row.at)
     }
 
-    /// Remembers the group that follows [`end`](Self::end).
+    /// Remembers the frame that follows [`end`](Self::end).
     pub(super) fn push(&mut self, row: Row) {
         self.copies_bytes += row.body.len() + COPY_BYTES;
         self.copies.push_back((self.end(), row));
@@ -84,7 +84,7 @@ impl Chain {
         }
     }
 
-    /// Appends the group that follows [`end`](Self::end). Unless that confirms it, [`resync`](Self::resync) must follow.
+    /// Appends the frame that follows [`end`](Self::end). Unless that confirms it, [`resync`](Self::resync) must follow.
     pub(super) fn append(&mut self, row: Row) -> Result<bool, Unavailable> {
         let after = self.end();
         self.push(row.clone());
@@ -95,7 +95,7 @@ impl Chain {
         Ok(is_confirmed)
     }
 
-    /// Finds out how the journal relates to this chain, and appends what it lacks. That confirms nothing, because a group
+    /// Finds out how the journal relates to this chain, and appends what it lacks. That confirms nothing, because a frame
     /// that is found may be on the primary alone.
     pub(super) fn resync(&mut self, mono_ms: i64) -> Result<Resync, Unavailable> {
         let seen = std::mem::replace(&mut self.loss, Loss::None);
@@ -117,7 +117,7 @@ impl Chain {
         }
         let (confirmed, last) = (known.number, bounds.last.number);
         let reason =
-            format!("the database has lost confirmed data: it lacks group {confirmed}, and ends with group {last}");
+            format!("the database has lost confirmed data: it lacks frame {confirmed}, and ends with frame {last}");
         match self.repairable_loss(seen, bounds.last, mono_ms).filter(|_| !is_in(Bug::HaltedDuringRepair)) {
             Some(loss) => {
                 self.loss = loss;
@@ -136,7 +136,7 @@ impl Chain {
             Loss::Short { last: before, since_mono_ms } if before == last => {
                 (mono_ms - since_mono_ms < REPAIR_MS).then_some(seen)
             }
-            // The new groups are not those that lead to this chain, so a broker that has missed the loss has taken over.
+            // The new frames are not those that lead to this chain, so a broker that has missed the loss has taken over.
             Loss::Short { .. } if last.writer != oldest.writer => None,
             Loss::None | Loss::Short { .. } | Loss::Forked => Some(Loss::Short { last, since_mono_ms: mono_ms }),
         }
@@ -145,11 +145,11 @@ impl Chain {
     fn append_again(&mut self, next: usize) -> Result<Resync, Unavailable> {
         let mut resent = 0;
         for (after, row) in self.copies.range(next..) {
-            // The trim that allowed the group to raise the lap may be lost too.
+            // The trim that allowed the frame to raise the lap may be lost too.
             let may_append =
                 row.at.lap == after.lap || is_in(Bug::LapRaisedWithoutTrim) || self.journal.trim(*after)?;
             if !(may_append && self.journal.append(*after, row)?) {
-                return Err(Unavailable::new("the journal has changed while a group was appended again".to_owned()));
+                return Err(Unavailable::new("the journal has changed while a frame was appended again".to_owned()));
             }
             resent += u64::from(row.at.number <= self.confirmed.number);
         }

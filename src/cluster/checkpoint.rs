@@ -239,7 +239,7 @@ fn check_newest_manifest(writer: &Writer, manifests: &[Position]) -> Result<(), 
         let mut control = writer.control.lock();
         Ok(control.contains(newest)? || newest.number < control.bounds()?.first.number)
     };
-    // A fail-over may have lost groups that no append has missed yet. A confirm appends them again.
+    // A fail-over may have lost frames that no append has missed yet. A confirm appends them again.
     if belongs()? || !is_in(Bug::HaltedBeforeRepair) && writer.confirm().and_then(|()| Ok(belongs()?))? {
         return Ok(());
     }

@@ -8,14 +8,14 @@ use oncelog_engine::SortedMap;
 use super::cache::Local;
 use super::format::{Entry, FileNumber};
 use super::manifest::{ListedFile, Manifest};
-use super::node::{Content, Node};
+use super::node::{Content, ReplicatedFile};
 
-pub(super) type Dir = SortedMap<String, Arc<Node>>;
+pub(super) type Dir = SortedMap<String, Arc<ReplicatedFile>>;
 
 #[derive(Default)]
 pub(super) struct Directory {
     dirs: SortedMap<String, Dir>,
-    files: SortedMap<FileNumber, Arc<Node>>,
+    files: SortedMap<FileNumber, Arc<ReplicatedFile>>,
     pub(super) next_file: FileNumber,
 }
 
@@ -27,7 +27,7 @@ impl Directory {
             let (size, ListedFile { path, number, modified_ms, inline, pieces }) = (file.length(), file);
             let mut content = Content { size, sent: size, modified_ms, pieces, ..Content::default() };
             content.local.put(0..inline.len() as u64, Local::Memory(inline));
-            directory.place(&path, Node::new(number, content))?;
+            directory.place(&path, ReplicatedFile::new(number, content))?;
         }
         Ok(directory)
     }
@@ -36,11 +36,11 @@ impl Directory {
         &self.dirs
     }
 
-    pub(super) fn node(&self, file: FileNumber) -> Option<&Arc<Node>> {
+    pub(super) fn node(&self, file: FileNumber) -> Option<&Arc<ReplicatedFile>> {
         self.files.get(&file)
     }
 
-    pub(super) fn find(&self, path: &str) -> io::Result<&Arc<Node>> {
+    pub(super) fn find(&self, path: &str) -> io::Result<&Arc<ReplicatedFile>> {
         let (dir, name) = path.split_once('/').ok_or(ErrorKind::IsADirectory)?;
         Ok(self.dirs.get(dir).and_then(|dir| dir.get(name)).ok_or(ErrorKind::NotFound)?)
     }
@@ -59,7 +59,7 @@ impl Directory {
                 self.dirs.remove(dir).map(drop).ok_or_else(|| ErrorKind::NotFound.into())
             }
             Entry::Create { file, path, wall_ms } => {
-                self.place(path, Node::new(*file, Content { modified_ms: *wall_ms, ..Content::default() }))?;
+                self.place(path, ReplicatedFile::new(*file, Content { modified_ms: *wall_ms, ..Content::default() }))?;
                 self.next_file = self.next_file.max(file + 1);
                 Ok(())
             }
@@ -81,7 +81,7 @@ impl Directory {
         Ok((self.dirs.get_mut(dir).ok_or(ErrorKind::NotFound)?, name))
     }
 
-    fn place(&mut self, path: &str, node: Arc<Node>) -> io::Result<()> {
+    fn place(&mut self, path: &str, node: Arc<ReplicatedFile>) -> io::Result<()> {
         let (dir, name) = self.dir_of(path)?;
         if let Some(replaced) = dir.insert(name.to_owned(), Arc::clone(&node)) {
             self.files.remove(&replaced.number);
@@ -90,7 +90,7 @@ impl Directory {
         Ok(())
     }
 
-    fn take(&mut self, path: &str) -> io::Result<Arc<Node>> {
+    fn take(&mut self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
         let (dir, name) = self.dir_of(path)?;
         let node = dir.remove(name).ok_or(ErrorKind::NotFound)?;
         self.files.remove(&node.number);

@@ -19,14 +19,14 @@ use super::cache::as_usize;
 use super::downloads::as_io;
 use super::format::Entry;
 use super::mirror::Mirror;
-use super::node::Node;
+use super::node::ReplicatedFile;
 use super::writer::Writer;
 
 pub struct ClusterDisk(Arc<Writer>);
 
 struct Handle {
     writer: Arc<Writer>,
-    node: Arc<Node>,
+    node: Arc<ReplicatedFile>,
     sending: Sending,
 }
 
@@ -78,7 +78,7 @@ impl ClusterDisk {
         })
     }
 
-    fn node(&self, path: &str) -> io::Result<Arc<Node>> {
+    fn node(&self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
         self.mirror().state.lock().directory.find(path).cloned()
     }
 
@@ -86,7 +86,7 @@ impl ClusterDisk {
         self.mirror().state.lock().send(entry)
     }
 
-    fn handle(&self, node: Arc<Node>, path: &str, is_bulk: bool) -> Arc<dyn File> {
+    fn handle(&self, node: Arc<ReplicatedFile>, path: &str, is_bulk: bool) -> Arc<dyn File> {
         let may_be_torn = path.ends_with(".log") || path.ends_with(TEMPORARY_SUFFIX);
         let sending = match (is_bulk, may_be_torn) {
             (true, _) => Sending::Bulk,
@@ -300,7 +300,7 @@ impl File for Handle {
         Ok(())
     }
 
-    /// Waits for the database only while the queue is longer than a group.
+    /// Waits for the database only while the queue is longer than a frame.
     fn sync_data(&self) -> io::Result<()> {
         let end = self.node.size();
         while self.sending == Sending::Bulk && self.unsent(end) > self.mirror().sizes().part_bytes {
@@ -308,7 +308,7 @@ impl File for Handle {
             pack.upload()?;
         }
         while self.unsent(end) > 0 {
-            if self.queued_bytes() > self.mirror().sizes().group_bytes {
+            if self.queued_bytes() > self.mirror().sizes().frame_bytes {
                 self.writer.confirm().map_err(|error| as_io(&error))?;
             }
             if !self.send_part(end)? {
@@ -319,7 +319,7 @@ impl File for Handle {
     }
 
     fn send(&self, end: u64) -> io::Result<bool> {
-        let has_room = self.queued_bytes() <= 2 * self.mirror().sizes().group_bytes;
+        let has_room = self.queued_bytes() <= 2 * self.mirror().sizes().frame_bytes;
         while has_room && self.send_part(end)? {}
         Ok(has_room)
     }

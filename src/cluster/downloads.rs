@@ -19,7 +19,7 @@ use super::backend::Unavailable;
 use super::cache::{Chunk, Local, as_usize};
 use super::format::{ObjectName, Piece};
 use super::mirror::Mirror;
-use super::node::{Node, Source};
+use super::node::{ReplicatedFile, Source};
 
 const MAX_WAITERS: usize = 8;
 const WAIT: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ pub(super) struct Downloads {
 
 #[derive(Default)]
 struct State {
-    queue: VecDeque<(Arc<Node>, Piece)>,
+    queue: VecDeque<(Arc<ReplicatedFile>, Piece)>,
     /// The queued and the running downloads.
     outcomes: SortedMap<(ObjectName, u32), Outcome>,
     waiters: usize,
@@ -50,7 +50,13 @@ struct State {
 }
 
 impl Downloads {
-    fn request(&self, state: &mut State, node: &Arc<Node>, piece: Piece, is_awaited: bool) -> Option<Outcome> {
+    fn request(
+        &self,
+        state: &mut State,
+        node: &Arc<ReplicatedFile>,
+        piece: Piece,
+        is_awaited: bool,
+    ) -> Option<Outcome> {
         if let Some(outcome) = state.outcomes.get(&(piece.object, piece.offset)) {
             let queued = state.queue.iter().position(|(_, queued)| is_awaited && *queued == piece);
             queued.and_then(|at| state.queue.remove(at)).into_iter().for_each(|first| state.queue.push_front(first));
@@ -65,7 +71,7 @@ impl Downloads {
         Some(Arc::clone(state.outcomes.entry((piece.object, piece.offset)).or_default()))
     }
 
-    fn wait_for(&self, node: &Arc<Node>, piece: Piece) -> io::Result<Arc<Chunk>> {
+    fn wait_for(&self, node: &Arc<ReplicatedFile>, piece: Piece) -> io::Result<Arc<Chunk>> {
         let mut state = self.state.lock();
         let waits = state.outage.is_none() && state.waiters < MAX_WAITERS && state.queue.len() < 2 * MAX_QUEUED;
         let outcome = self.request(&mut state, node, piece, waits).unwrap_or_default();
@@ -95,7 +101,7 @@ pub(super) fn as_io(error: &StoreError) -> io::Error {
 
 impl Mirror {
     /// Reads until `buf` is full or the file ends.
-    pub(super) fn read(&self, node: &Arc<Node>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+    pub(super) fn read(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
         let mut filled = 0;
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
@@ -112,7 +118,7 @@ impl Mirror {
     }
 
     /// Starts the downloads that a sequential reader at `pos` needs next.
-    pub(super) fn read_ahead(&self, node: &Arc<Node>, pos: u64) {
+    pub(super) fn read_ahead(&self, node: &Arc<ReplicatedFile>, pos: u64) {
         let pieces = node.uncached(&(pos..pos.saturating_add(AHEAD_CHUNKS * self.sizes().chunk_bytes)));
         if self.setup.has_download_threads && !pieces.is_empty() {
             let mut state = self.downloads.state.lock();
@@ -132,7 +138,7 @@ impl Mirror {
     }
 
     /// Returns up to where the bytes from `pos` on can be read without a wait, and starts the download that comes next.
-    pub(super) fn cached_end(&self, node: &Arc<Node>, pos: u64) -> u64 {
+    pub(super) fn cached_end(&self, node: &Arc<ReplicatedFile>, pos: u64) -> u64 {
         let content = node.content.lock();
         let gap = content.local.gaps(&(pos.min(content.size)..content.size)).first().map(|gap| gap.start);
         let Some(end) = gap.filter(|_| self.setup.has_download_threads) else { return content.size };
@@ -147,7 +153,7 @@ impl Mirror {
         end
     }
 
-    fn download(&self, node: &Arc<Node>, piece: Piece) -> io::Result<Arc<Chunk>> {
+    fn download(&self, node: &Arc<ReplicatedFile>, piece: Piece) -> io::Result<Arc<Chunk>> {
         self.counters.misses.fetch_add(1, Ordering::Relaxed);
         if self.setup.has_download_threads {
             return self.downloads.wait_for(node, piece);
@@ -166,7 +172,7 @@ impl Mirror {
         }
     }
 
-    pub(super) fn fetch(&self, node: &Node, piece: &Piece) -> Result<Arc<Chunk>, StoreError> {
+    pub(super) fn fetch(&self, node: &ReplicatedFile, piece: &Piece) -> Result<Arc<Chunk>, StoreError> {
         let bytes = self.download_piece(piece).inspect_err(|error| {
             self.counters.lost_pieces.fetch_add(matches!(error, StoreError::Damaged(_)).into(), Ordering::Relaxed);
         })?;

@@ -8,7 +8,7 @@ use oncelog_engine::sort_by_key;
 
 use super::cache::Local;
 use super::mirror::Mirror;
-use super::node::{Content, Node};
+use super::node::{Content, ReplicatedFile};
 use super::spans::{Span, length};
 
 /// Eviction looks at every chunk, so it frees this share of the limit more than it must.
@@ -21,12 +21,12 @@ struct Candidate {
     is_needed_to_open: bool,
     last_used: u64,
     bytes: u64,
-    node: Arc<Node>,
+    node: Arc<ReplicatedFile>,
     local: Local,
 }
 
 impl Candidate {
-    fn of(node: &Arc<Node>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
+    fn of(node: &Arc<ReplicatedFile>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
         let Local::Chunk(chunk) = &span.value else { return None };
         Some(Self {
             is_needed_to_open: is_needed_to_open || chunk.is_needed_to_open.load(Ordering::Relaxed),

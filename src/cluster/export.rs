@@ -17,7 +17,7 @@ use super::cache::as_usize;
 use super::follower::Follower;
 use super::members::{DRAFT, halted_advice};
 use super::mirror::Mirror;
-use super::node::{Node, Source};
+use super::node::{ReplicatedFile, Source};
 use super::restore::{choose, refused};
 use super::{Progress, Setup};
 
@@ -103,19 +103,19 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     let (wall_ms, last) = (setup.timing.now().wall_ms, journal.bounds()?.last.number);
     if let Some(sign) = sign.filter(|sign| sign.at.number > last && identity.halted.is_none()) {
         return refused(format!(
-            "the database ends with group {last}, but node {} has confirmed group {}. After a fail-over, check that \
+            "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that \
              cluster.database leads to the new primary; or choose a checkpoint with --at",
             sign.node, sign.at.number
         ));
     }
     let mut follower = Follower::start(setup)?;
     while follower.last_read().number < last {
-        progress(Progress::Stage(&format!("reading the journal: {} groups left", last - follower.last_read().number)));
-        if follower.poll()?.groups == 0 {
+        progress(Progress::Stage(&format!("reading the journal: {} frames left", last - follower.last_read().number)));
+        if follower.poll()?.frames == 0 {
             return refused("the journal has changed while it was read: try again");
         }
     }
-    // A leader that has died may have acknowledged its last group, which no later one shows to be confirmed.
+    // A leader that has died may have acknowledged its last frame, which no later one shows to be confirmed.
     follower.into_last_read().map(|mirror| (mirror, wall_ms))
 }
 
@@ -142,7 +142,7 @@ struct Part {
 }
 
 impl Part {
-    fn at(node: &Node, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
+    fn at(node: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
         let from = node.locate(at)?;
         let (Source::Local(_, end) | Source::Bucket(_, end)) = from else { return Ok(None) };
         Ok(Some(Self { range: at..end, from, to: Arc::clone(to) }))

@@ -12,7 +12,7 @@ use super::Setup;
 use super::backend::{Position, Roster, Row, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, Group};
+use super::format::{Entry, Frame};
 use super::manifest::Manifest;
 use super::members::{Condition, announce, halted_advice, needs_restore};
 use super::mirror::Mirror;
@@ -26,10 +26,10 @@ use super::writer::Writer;
 pub struct Follower {
     mirror: Arc<Mirror>,
     chain: Chain,
-    /// The groups that were read and may be unconfirmed.
-    unapplied: VecDeque<(Position, Group)>,
+    /// The frames that were read and may be unconfirmed.
+    unapplied: VecDeque<(Position, Frame)>,
     step: Step,
-    /// Whether nobody leads after the last group that was read.
+    /// Whether nobody leads after the last frame that was read.
     is_vacant: bool,
     /// Whether the bucket is known to be the one that this cluster writes to.
     knows_bucket: bool,
@@ -42,14 +42,14 @@ pub struct Follower {
 enum Step {
     Read,
     Resync,
-    /// The claim in the group with this number may be in the journal.
+    /// The claim in the frame with this number may be in the journal.
     Claim(i64),
 }
 
 /// What one poll has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Polled {
-    pub groups: usize,
+    pub frames: usize,
     pub entries: usize,
 }
 
@@ -146,7 +146,7 @@ impl Follower {
         &self.mirror
     }
 
-    /// The last group that is applied.
+    /// The last frame that is applied.
     pub fn position(&self) -> Position {
         self.chain.confirmed
     }
@@ -155,12 +155,12 @@ impl Follower {
         self.chain.end()
     }
 
-    /// Returns the state with all groups that were read, although a fail-over can still lose the last of them.
+    /// Returns the state with all frames that were read, although a fail-over can still lose the last of them.
     pub(super) fn into_last_read(mut self) -> Result<Arc<Mirror>, StoreError> {
         self.apply_all_read().map(|()| self.mirror)
     }
 
-    /// Only a command may do this, because a fail-over can still lose the last groups.
+    /// Only a command may do this, because a fail-over can still lose the last frames.
     pub(super) fn apply_all_read(&mut self) -> Result<(), StoreError> {
         self.apply_up_to(i64::MAX)
     }
@@ -170,9 +170,9 @@ impl Follower {
         self.is_vacant
     }
 
-    /// The least that a broker must enforce in order to lead after the last group that was read.
+    /// The least that a broker must enforce in order to lead after the last frame that was read.
     pub fn strictness(&self) -> Strictness {
-        let unapplied = self.unapplied.iter().flat_map(|(_, group)| &group.entries).map(Strictness::marked_by);
+        let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(Strictness::marked_by);
         unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.mirror.strictness(), Ord::max)
     }
 
@@ -190,24 +190,24 @@ impl Follower {
         self.chain.journal.withdraw(self.mirror.setup.node, writer)
     }
 
-    /// Asks for the number of the journal's last group. An empty read does not show it, because a table may be trimmed.
+    /// Asks for the number of the journal's last frame. An empty read does not show it, because a table may be trimmed.
     pub fn journal_end(&mut self) -> Result<i64, Unavailable> {
         Ok(self.chain.journal.bounds()?.last.number)
     }
 
-    /// Returns the credentials and ACLs at first, and whenever an applied group may have changed them.
+    /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
     pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
         let rules = self.has_new_rules.then(|| self.mirror.with_replica(Replica::client_rules)).transpose()?;
         self.has_new_rules = false;
         Ok(rules)
     }
 
-    /// Returns the most that the applied groups have changed since the last call.
+    /// Returns the most that the applied frames have changed since the last call.
     pub fn take_catalog_change(&mut self) -> CatalogChange {
         std::mem::replace(&mut self.catalog_change, CatalogChange::None)
     }
 
-    /// Reads the next groups, and applies those that are known to be confirmed.
+    /// Reads the next frames, and applies those that are known to be confirmed.
     pub fn poll(&mut self) -> Result<Polled, StoreError> {
         if self.step != Step::Read {
             self.resync()?;
@@ -215,15 +215,15 @@ impl Follower {
         self.step = Step::Resync;
         let mut polled = Polled::default();
         for row in self.chain.journal.read(self.chain.end())? {
-            let (end, group) = (self.chain.end(), Group::decode(&row, self.mirror.setup.format)?);
-            if (row.at.number, group.predecessor) != (end.number + 1, end.writer) {
+            let (end, frame) = (self.chain.end(), Frame::decode(&row, self.mirror.setup.format)?);
+            if (row.at.number, frame.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
-            polled = Polled { groups: polled.groups + 1, entries: polled.entries + group.entries.len() };
-            let lead = group.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
+            polled = Polled { frames: polled.frames + 1, entries: polled.entries + frame.entries.len() };
+            let lead = frame.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
             self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
-            let confirmed = if is_in(Bug::UnconfirmedGroupApplied) { row.at.number } else { group.confirmed };
-            self.unapplied.push_back((row.at, group));
+            let confirmed = if is_in(Bug::UnconfirmedFrameApplied) { row.at.number } else { frame.confirmed };
+            self.unapplied.push_back((row.at, frame));
             self.chain.push(row);
             self.apply_up_to(confirmed)?;
         }
@@ -232,13 +232,13 @@ impl Follower {
     }
 
     fn apply_up_to(&mut self, number: i64) -> Result<(), StoreError> {
-        while let Some((at, group)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
-            group.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
-            self.has_new_rules |= group.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
+        while let Some((at, frame)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
+            frame.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
+            self.has_new_rules |= frame.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
             let commits =
-                group.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
+                frame.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
             if commits.clone().any(|rows| deletes_topic(rows)) && !is_in(Bug::DeletionLostInTakeOver) {
-                self.mirror.state.lock().last_deletion = Some(Deletion { group: at.number, wall_ms: group.wall_ms });
+                self.mirror.state.lock().last_deletion = Some(Deletion { frame: at.number, wall_ms: frame.wall_ms });
             }
             self.catalog_change = commits.map(|rows| catalog_change(rows)).fold(self.catalog_change, Ord::max);
             self.chain.confirmed = self.chain.confirmed.max(at);
@@ -246,11 +246,11 @@ impl Follower {
         Ok(())
     }
 
-    /// Returns whether the journal ends with the last group that this follower has read or formed.
+    /// Returns whether the journal ends with the last frame that this follower has read or formed.
     fn resync(&mut self) -> Result<bool, StoreError> {
         match self.chain.resync(self.mirror.now().mono_ms)? {
             Resync::Continues { resent } => {
-                self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
+                self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
                 Ok(true)
             }
             Resync::Overtaken => {
@@ -260,13 +260,13 @@ impl Follower {
                 Ok(false)
             }
             Resync::Trimmed => {
-                Err(StoreError::Broken("this broker has fallen behind the journal's oldest group".to_owned()))
+                Err(StoreError::Broken("this broker has fallen behind the journal's oldest frame".to_owned()))
             }
             Resync::Ended(why) => Err(StoreError::Broken(why)),
         }
     }
 
-    /// Tries to lead from the last group that was read. This is safe at any time, but deposes a leader that is idle.
+    /// Tries to lead from the last frame that was read. This is safe at any time, but deposes a leader that is idle.
     pub fn claim(mut self: Box<Self>) -> Result<Claimed, StoreError> {
         match self.try_claim() {
             Ok(Some(claim)) => {
@@ -279,7 +279,7 @@ impl Follower {
         }
     }
 
-    /// Returns the number of the claim's group once it is confirmed.
+    /// Returns the number of the claim's frame once it is confirmed.
     fn try_claim(&mut self) -> Result<Option<i64>, StoreError> {
         if self.step != Step::Read && !self.resync()? {
             return Ok(None);
@@ -288,16 +288,16 @@ impl Follower {
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
         let (wall_ms, confirmed) = (setup.timing.now().wall_ms, self.chain.confirmed.number);
         // A newer release keeps the cluster's format, so that the one before it can still take over.
-        let claimed = self.unapplied.iter().rev().find_map(|(_, group)| group.claimed_format());
+        let claimed = self.unapplied.iter().rev().find_map(|(_, frame)| frame.claimed_format());
         let format = if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.mirror.format()) };
-        // A claim that was found in the journal is confirmed by one more group.
+        // A claim that was found in the journal is confirmed by one more frame.
         let (claim, entries) = match self.step {
             Step::Claim(claim) => (claim, Vec::new()),
             Step::Read | Step::Resync => (at.number, vec![Entry::Claim { node: setup.node, format }]),
         };
         self.check_bucket()?;
         self.step = Step::Claim(claim);
-        if self.chain.append(Group { format, predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
+        if self.chain.append(Frame { format, predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
             return Ok(Some(claim));
         }
         self.resync().map(|_| None)
@@ -305,7 +305,7 @@ impl Follower {
 
     /// A young journal alone has the whole state. A leader with another bucket would trim it, and lose what is in this one.
     fn check_bucket(&mut self) -> Result<(), StoreError> {
-        let mut unapplied = self.unapplied.iter().flat_map(|(_, group)| &group.entries);
+        let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries);
         let has_checkpoint =
             self.mirror.counts().last_checkpoint.is_some() || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
         if has_checkpoint && !self.knows_bucket {
@@ -362,7 +362,7 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
     }
 }
 
-/// The empty group with which a journal begins.
+/// The empty frame with which a journal begins.
 pub(super) fn first_row(at: Position, wall_ms: i64) -> Row {
-    Group { format: 1, wall_ms, confirmed: at.number, ..Group::default() }.encode(at)
+    Frame { format: 1, wall_ms, confirmed: at.number, ..Frame::default() }.encode(at)
 }

@@ -1,4 +1,4 @@
-//! Encodes the groups of the cluster's journal. docs/contributing/format.md describes the bytes.
+//! Encodes the frames of the cluster's journal. docs/contributing/format.md describes the bytes.
 
 use std::fmt;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use oncelog_store::StoreError;
 
 use super::backend::{Position, Row};
 
-/// One number for groups, manifests, statements and files. A new kind of any of them needs a new format.
+/// One number for frames, manifests, statements and files. A new kind of any of them needs a new format.
 pub const FORMAT: u8 = 1;
 const LEADER: &str = "the cluster's leader";
 const UPGRADE: &str = "start a newer release";
@@ -21,7 +21,7 @@ pub type FileNumber = u64;
 /// The name of an object with pieces. Later names are higher, also across leaders.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct ObjectName {
-    /// The number of the group with the uploader's claim.
+    /// The number of the frame with the uploader's claim.
     pub(super) claim: i64,
     pub(super) counter: i64,
     pub(super) writer: i64,
@@ -87,24 +87,24 @@ pub(super) enum Entry {
         used: Range<u64>,
         piece: Piece,
     },
-    /// The group's writer leads from here on, and writes this format.
+    /// The frame's writer leads from here on, and writes this format.
     Claim {
         node: i32,
         format: u8,
     },
-    /// This is the writer's last group.
+    /// This is the writer's last frame.
     Resign,
     Checkpoints(Vec<Retained>),
 }
 
 /// The entries of one row of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Group {
+pub(super) struct Frame {
     pub(super) format: u8,
-    /// The writer of the group before.
+    /// The writer of the frame before.
     pub(super) predecessor: i64,
     pub(super) wall_ms: i64,
-    /// The number of the newest group that was confirmed when this one was formed.
+    /// The number of the newest frame that was confirmed when this one was formed.
     pub(super) confirmed: i64,
     pub(super) entries: Vec<Entry>,
 }
@@ -239,7 +239,7 @@ impl Entry {
     }
 }
 
-impl Group {
+impl Frame {
     pub(super) fn encode(&self, at: Position) -> Row {
         let mut out = Writer::with_capacity(self.format, 32 + self.entries.iter().map(Entry::size).sum::<usize>());
         out.i64(self.predecessor).i64(self.wall_ms).i64(self.confirmed);
@@ -256,9 +256,9 @@ impl Group {
             }
             Some(Self { format, predecessor, wall_ms, confirmed, entries })
         };
-        let group =
-            unseal(&row.body, row.at, known, &|| format!("group {} of the database's journal", row.at.number), decode)?;
-        check_format(LEADER, group.claimed_format().unwrap_or(0), known).map(|()| group)
+        let frame =
+            unseal(&row.body, row.at, known, &|| format!("frame {} of the database's journal", row.at.number), decode)?;
+        check_format(LEADER, frame.claimed_format().unwrap_or(0), known).map(|()| frame)
     }
 
     /// The format of its last claim.
@@ -274,7 +274,7 @@ fn checksum(bytes: &[u8], at: Position) -> [u8; 4] {
     crc32c::crc32c_append(crc32c::crc32c(position.as_flattened()), bytes).to_be_bytes()
 }
 
-/// Ends a group or a manifest with its checksum.
+/// Ends a frame or a manifest with its checksum.
 pub(super) fn seal(mut out: Writer, at: Position) -> Bytes {
     let mut bytes = out.finish();
     bytes.extend_from_slice(&checksum(&bytes, at));

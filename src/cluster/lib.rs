@@ -8,7 +8,7 @@
 //! | Files | Job |
 //! |---|---|
 //! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
-//! | `format`, `manifest` | The encodings of groups and of checkpoints |
+//! | `format`, `manifest` | The encodings of frames and of checkpoints |
 //! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
 //! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
 //! | `view` | The disk on which a follower opens a log |
@@ -81,7 +81,7 @@ pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, le
 pub use rows::ClusterRows;
 pub use signs::{Pace, Sign, Signer};
 pub use sizes::Sizes;
-pub use view::{Currency, VIEW_SETTINGS, View};
+pub use view::{Freshness, VIEW_SETTINGS, View};
 pub use warming::Warmer;
 pub use writer::{DEPOSED, Writer};
 
@@ -144,7 +144,7 @@ pub struct Setup {
 pub struct Limits {
     pub cache_bytes: u64,
     pub journal_bytes: u64,
-    /// The memory for copies of the newest groups.
+    /// The memory for copies of the newest frames.
     pub copies_bytes: usize,
     pub history_ms: i64,
     /// Large appends beyond this rate go to the bucket.

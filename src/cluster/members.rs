@@ -24,7 +24,7 @@ pub struct Description {
     pub writer: i64,
     /// A leader that has died still says so until its row expires.
     pub leads: bool,
-    /// The number of the newest group that it knows to be confirmed. A follower has applied it.
+    /// The number of the newest frame that it knows to be confirmed. A follower has applied it.
     pub position: i64,
     /// The highest format that it can read.
     pub format: u8,
@@ -66,7 +66,7 @@ pub struct Condition {
     /// `None` for a leader, and for a release whose followers serve no records.
     pub served: Option<Served>,
     pub fitness: Fitness,
-    /// Whether a leader is appending a group so large that the journal may be silent for longer than a lease.
+    /// Whether a leader is appending a frame so large that the journal may be silent for longer than a lease.
     pub is_sending: bool,
     pub bucket: BucketAccess,
 }

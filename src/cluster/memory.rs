@@ -13,7 +13,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use super::backend::{
     Bounds, Identity, Listed, MEMBER_MS, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal, Unavailable,
 };
-use super::format::Group;
+use super::format::Frame;
 
 /// What happens to one call of the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub enum JournalFault {
     Unconfirmed,
     /// An append happens after this many further calls.
     Late(u8),
-    /// The standby takes over before the call, and the unconfirmed groups are lost.
+    /// The standby takes over before the call, and the unconfirmed frames are lost.
     FailOver,
 }
 
@@ -41,14 +41,14 @@ pub struct MemJournal {
     promotions: Option<u32>,
 }
 
-/// Runs before each `append`, so that a test can act while a group is on its way.
+/// Runs before each `append`, so that a test can act while a frame is on its way.
 pub type BeforeAppend = Arc<dyn Fn(&Row) + Send + Sync>;
 
 #[derive(Clone, Default)]
 struct Database {
     identity: Option<Identity>,
     tables: [SortedMap<i64, Row>; 3],
-    /// The number of the newest group that the standby has.
+    /// The number of the newest frame that the standby has.
     replicated: i64,
     /// Each with the time of its last announcement.
     members: SortedMap<i32, (Member, i64)>,
@@ -58,15 +58,15 @@ struct Database {
     before_append: Option<BeforeAppend>,
     is_away: bool,
     promotions: u32,
-    /// The last trim: the newest group at that time, the lap of the table, and its rows.
+    /// The last trim: the newest frame at that time, the lap of the table, and its rows.
     last_trim: Option<(i64, i64, SortedMap<i64, Row>)>,
 }
 
-/// Returns a group as it would be with at most `most` of its entries, and how many that are.
+/// Returns a frame as it would be with at most `most` of its entries, and how many that are.
 pub fn first_entries(row: &Row, most: usize) -> (Row, usize) {
-    let mut group = Group::decode(row, u8::MAX).unwrap_or_default();
-    group.entries.truncate(most);
-    (group.encode(row.at), group.entries.len())
+    let mut frame = Frame::decode(row, u8::MAX).unwrap_or_default();
+    frame.entries.truncate(most);
+    (frame.encode(row.at), frame.entries.len())
 }
 
 fn unavailable(what: &str) -> Unavailable {
@@ -166,7 +166,7 @@ impl MemJournal {
         Arc::new(move || Box::new(journal.clone()))
     }
 
-    /// Promotes the standby, which lacks the unconfirmed groups and the newest `lost` confirmed ones, with a trim among them.
+    /// Promotes the standby, which lacks the unconfirmed frames and the newest `lost` confirmed ones, with a trim among them.
     pub fn fail_over(&self, lost: i64) {
         let mut database = self.database.lock();
         let kept = database.replicated - lost;
@@ -177,7 +177,7 @@ impl MemJournal {
         database.promotions += 1;
     }
 
-    /// Returns the positions of all groups in order. A fork of the chain shows as a number that occurs twice.
+    /// Returns the positions of all frames in order. A fork of the chain shows as a number that occurs twice.
     pub fn positions(&self) -> Vec<Position> {
         let mut positions: Vec<Position> = self.database.lock().rows().map(|row| row.at).collect();
         positions.sort_unstable();

@@ -55,7 +55,7 @@ pub(super) struct State {
     pub(super) checkpoints: Vec<Retained>,
     /// The newest one that this broker has applied or formed.
     pub(super) last_deletion: Option<Deletion>,
-    /// The leader's entries that are in no group yet. They are queued under the same lock as they are applied.
+    /// The leader's entries that are in no frame yet. They are queued under the same lock as they are applied.
     pub(super) queue: Queue,
     pub(super) unconfirmed: Unconfirmed,
 }
@@ -64,7 +64,7 @@ pub(super) struct State {
 pub(super) struct Counters {
     pub(super) misses: AtomicU64,
     pub(super) lost_pieces: AtomicU64,
-    pub(super) resent_groups: AtomicU64,
+    pub(super) resent_frames: AtomicU64,
     /// The cached bytes after the last eviction, if it could not free enough.
     pub(super) kept_bytes: AtomicU64,
     /// How many followed entries may have changed which segments a log has, or have truncated a file.
@@ -84,8 +84,8 @@ pub struct Counts {
     pub misses: u64,
     /// Downloads that found their object missing or wrong.
     pub lost_pieces: u64,
-    /// Confirmed groups that the database had lost, and that were appended again.
-    pub resent_groups: u64,
+    /// Confirmed frames that the database had lost, and that were appended again.
+    pub resent_frames: u64,
     pub last_checkpoint: Option<Retained>,
     /// When this leader last gave a sign of life.
     pub sign_wall_ms: Option<i64>,
@@ -297,16 +297,16 @@ impl Mirror {
     }
 
     pub fn counts(&self) -> Counts {
-        let Counters { misses, lost_pieces, resent_groups, .. } = &self.counters;
-        let [misses, lost_pieces, resent_groups] =
-            [misses, lost_pieces, resent_groups].map(|it| it.load(Ordering::Relaxed));
+        let Counters { misses, lost_pieces, resent_frames, .. } = &self.counters;
+        let [misses, lost_pieces, resent_frames] =
+            [misses, lost_pieces, resent_frames].map(|it| it.load(Ordering::Relaxed));
         let last_checkpoint = self.state.lock().checkpoints.last().copied();
         let time = |wall_ms: &AtomicI64| Some(wall_ms.load(Ordering::Relaxed)).filter(|wall_ms| *wall_ms != 0);
         Counts {
             cache_bytes: self.cache.bytes(),
             misses,
             lost_pieces,
-            resent_groups,
+            resent_frames,
             last_checkpoint,
             sign_wall_ms: time(&self.counters.sign_wall_ms),
             rescue_wall_ms: time(&self.counters.rescue_wall_ms),

@@ -13,7 +13,7 @@ use super::format::{FileNumber, Piece};
 use super::spans::{Span, Spans};
 
 /// The locks are taken in the order `changing`, the mirror's state, `content`.
-pub(super) struct Node {
+pub(super) struct ReplicatedFile {
     pub(super) number: FileNumber,
     /// Held while the file is appended to, sent or truncated. Readers do not need it.
     pub(super) changing: Mutex<()>,
@@ -46,7 +46,7 @@ pub(super) enum Source {
     End,
 }
 
-impl Node {
+impl ReplicatedFile {
     pub(super) fn new(number: FileNumber, content: Content) -> Arc<Self> {
         Arc::new(Self { number, changing: Mutex::new(()), content: Mutex::new(content) })
     }

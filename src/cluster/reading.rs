@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::mirror::Mirror;
-use super::node::{Node, Source};
+use super::node::{ReplicatedFile, Source};
 
 /// A read of this size is taken for that of a consumer or a scan.
 const SEQUENTIAL_BYTES: usize = 32 << 10;
@@ -19,14 +19,19 @@ impl Mirror {
         if self.cache.check().is_err() { io::Error::other(Unavailable::new(error.to_string())) } else { error }
     }
 
-    pub(super) fn read_at(&self, node: &Arc<Node>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+    pub(super) fn read_at(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
         if buf.len() >= SEQUENTIAL_BYTES {
             self.read_ahead(node, pos);
         }
         self.read(node, buf, pos).map_err(|error| self.as_read_error(error))
     }
 
-    pub(super) fn read_at_nowait(&self, node: &Arc<Node>, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
+    pub(super) fn read_at_nowait(
+        &self,
+        node: &Arc<ReplicatedFile>,
+        buf: &mut [u8],
+        pos: u64,
+    ) -> io::Result<Option<usize>> {
         if buf.len() >= SEQUENTIAL_BYTES {
             self.read_ahead(node, pos);
         }
@@ -54,7 +59,13 @@ impl Mirror {
         Ok(Some(filled))
     }
 
-    pub(super) fn send_to(&self, node: &Arc<Node>, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
+    pub(super) fn send_to(
+        &self,
+        node: &Arc<ReplicatedFile>,
+        socket: BorrowedFd<'_>,
+        pos: u64,
+        len: usize,
+    ) -> io::Result<usize> {
         self.read_ahead(node, pos);
         let Source::Local(Local::Chunk(chunk), end) = node.locate(pos)? else {
             return Err(ErrorKind::Unsupported.into());

@@ -1,4 +1,4 @@
-//! A leader without its database saves the state after its last confirmed group to the bucket, as a *rescue*.
+//! A leader without its database saves the state after its last confirmed frame to the bucket, as a *rescue*.
 //!
 //! A rescue has the form of a checkpoint, but no journal entry names its objects and no broker starts from it. Only a
 //! restore reads it. Its objects have names above the floor of every earlier cut, so garbage collection leaves them until
@@ -61,7 +61,7 @@ impl Rescue {
         Ok(Self { own, manifest, objects })
     }
 
-    /// The last group that it includes.
+    /// The last frame that it includes.
     pub fn at(&self) -> Position {
         self.own.at
     }

@@ -40,7 +40,7 @@ use plan::{Latest, Objections, Plan, missing_advice};
 use survey::Survey;
 use watch::{Leader, find_leader};
 
-/// No old process can be this many groups ahead of what the database and the bucket show.
+/// No old process can be this many frames ahead of what the database and the bucket show.
 pub(super) const LEAP: i64 = 1 << 32;
 /// The reason for the halt during a restore.
 const RESTORING: &str = "a restore has begun and not finished";
@@ -64,7 +64,7 @@ pub struct Restored {
     pub cluster_id: String,
     /// The time whose state is restored.
     pub wall_ms: i64,
-    /// Whether it includes all groups that the database still had.
+    /// Whether it includes all frames that the database still had.
     pub has_journal: bool,
     pub rescue: RescueUse,
     /// The time of the latest state, if an earlier one was chosen.
@@ -89,7 +89,7 @@ pub enum RescueUse {
     /// There is none, or the restore has no need of it.
     None,
     Used,
-    /// It has groups that the restored state lacks, for this reason.
+    /// It has frames that the restored state lacks, for this reason.
     PassedOver(&'static str),
 }
 
@@ -194,7 +194,7 @@ pub fn preview(
 pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<'_>)) -> Result<String, StoreError> {
     const OTHER_DATABASE: &str =
         "this database does not continue the bucket's newest checkpoint: check cluster.database";
-    const LOST_GROUPS: &str = "this database lacks a part of what the cluster has confirmed: check cluster.database, or run \
+    const LOST_FRAMES: &str = "this database lacks a part of what the cluster has confirmed: check cluster.database, or run \
                                `oncelog cluster restore`";
     let (bucket, Some(mut database)) = find_cluster(setup)? else { return refused(OTHER_DATABASE) };
     if let Some(reason) = database.halted.as_deref().filter(|reason| *reason != LEFT) {
@@ -216,7 +216,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     let Plan { survey, latest, outcome, .. } = Plan::make(setup, survey, request, &mut Objections::Refuse, progress)?;
     let is_whole = outcome.led_until_wall_ms.is_none() && outcome.rescue == RescueUse::None;
     let (Latest::Journal(follower), Some(mut database), true) = (latest, survey.database, is_whole) else {
-        return refused(LOST_GROUPS);
+        return refused(LOST_FRAMES);
     };
     database.halt(LEFT)?;
     survey.bucket.note_leaving(checkpoint_journal(follower, progress)?)?;
@@ -266,7 +266,7 @@ fn plan(
     Ok(plan)
 }
 
-/// The highest number of a group that the database or the bucket shows.
+/// The highest number of a frame that the database or the bucket shows.
 fn highest_number(survey: &Survey) -> Result<i64, StoreError> {
     let numbers = [
         survey.bucket.data()?.last().map(|(name, _)| name.claim),

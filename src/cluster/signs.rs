@@ -43,7 +43,7 @@ impl Pace {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sign {
     pub node: i32,
-    /// Its last confirmed group.
+    /// Its last confirmed frame.
     pub at: Position,
     pub wall_ms: i64,
     pub pace: Pace,

@@ -3,8 +3,8 @@
 /// A broker has [`Sizes::REAL`]. Tests and the simulator pass small ones, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
-    /// A group holds this much, or one larger entry. Larger groups are no faster, and keep small ones waiting.
-    pub group_bytes: usize,
+    /// A frame holds this much, or one larger entry. Larger frames are no faster, and keep small ones waiting.
+    pub frame_bytes: usize,
     /// Followers wait for a larger entry for as long as it takes at this rate.
     pub slowest_bytes_per_ms: u64,
     /// A long write is sent in parts of this size, so that other entries can pass.
@@ -36,7 +36,7 @@ pub struct Sizes {
 
 impl Sizes {
     pub const REAL: Self = Self {
-        group_bytes: 1 << 20,
+        frame_bytes: 1 << 20,
         slowest_bytes_per_ms: 1 << 10,
         part_bytes: 256 << 10,
         max_waiting_bytes: 16 << 20,

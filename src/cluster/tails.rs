@@ -1,10 +1,10 @@
 //! Keeps the state just before a topic's deletion, which usually lies between two checkpoints.
 //!
-//! The leader copies the groups between the last checkpoint, the *base*, and the deletion to the bucket. That is the base's
+//! The leader copies the frames between the last checkpoint, the *base*, and the deletion to the bucket. That is the base's
 //! *tail*. It is derived from the journal, so a deletion waits for nothing, and the next leader saves what this one has not.
 //! The base is retained as long as the deletion is within the history, and with it all objects that the tail names.
 //!
-//! A deletion begins a group, and has a time that only the groups before it do not exceed. So a time selects the state.
+//! A deletion begins a frame, and has a time that only the frames before it do not exceed. So a time selects the state.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -21,28 +21,28 @@ use super::Setup;
 use super::backend::{Position, Row, Unavailable};
 use super::bucket::Bucket;
 use super::checkpoint::upload_state;
-use super::format::{Group, ObjectName, Retained, decode_list};
+use super::format::{Frame, ObjectName, Retained, decode_list};
 use super::manifest::Manifest;
 use super::mirror::Mirror;
 use super::writer::Writer;
 
 const VERSION: u8 = 1;
 
-/// The group of the journal that deletes a topic.
+/// The frame of the journal that deletes a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Deletion {
-    pub(super) group: i64,
+    pub(super) frame: i64,
     pub(super) wall_ms: i64,
 }
 
-/// The name of an object with consecutive groups of a tail. Those of different leaders may overlap.
+/// The name of an object with consecutive frames of a tail. Those of different leaders may overlap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TailName {
-    /// The numbers of the base, of the group before the object's first one, and of its last one.
+    /// The numbers of the base, of the frame before the object's first one, and of its last one.
     pub(super) base: i64,
     after: i64,
     last: i64,
-    /// The time of the state after its last group.
+    /// The time of the state after its last frame.
     wall_ms: i64,
 }
 
@@ -77,9 +77,9 @@ pub(super) fn reaches(objects: &[(TailName, u64)]) -> Reaches {
 /// How far a leader has come.
 #[derive(Default)]
 pub(super) struct Saved {
-    /// The group of the last deletion that needs nothing more.
+    /// The frame of the last deletion that needs nothing more.
     deletion: i64,
-    /// The base of the last tail, and the last group of it that is uploaded.
+    /// The base of the last tail, and the last frame of it that is uploaded.
     base: Position,
     end: Position,
 }
@@ -89,13 +89,13 @@ impl Writer {
     /// After `Busy` it can be repeated.
     pub fn save_deletions(&self) -> Result<bool, StoreError> {
         let mut saved = self.saved_tail.lock();
-        let deletion = self.mirror.state.lock().last_deletion.filter(|deletion| deletion.group > saved.deletion);
+        let deletion = self.mirror.state.lock().last_deletion.filter(|deletion| deletion.frame > saved.deletion);
         let Some((deletion, base)) = deletion.zip(self.mirror.last_checkpoint_at()) else { return Ok(false) };
         // A checkpoint is retained only after the deletions before it are saved.
-        if deletion.group <= base.number {
+        if deletion.frame <= base.number {
             return Ok(false);
         }
-        if self.position() < deletion.group {
+        if self.position() < deletion.frame {
             self.confirm()?;
         }
         if saved.base != base {
@@ -103,11 +103,11 @@ impl Writer {
         }
         match self.save_tail(&mut saved, deletion) {
             Ok(()) => {}
-            // Only a checkpoint gets the cluster past a damaged group, so this must not hold it up.
+            // Only a checkpoint gets the cluster past a damaged frame, so this must not hold it up.
             Err(error @ StoreError::Damaged(_)) => tracing::error!(%error, "the state before a deletion is not saved"),
             Err(error) => return Err(error),
         }
-        saved.deletion = deletion.group;
+        saved.deletion = deletion.frame;
         Ok(true)
     }
 
@@ -115,9 +115,9 @@ impl Writer {
     fn save_tail(&self, saved: &mut Saved, deletion: Deletion) -> Result<(), StoreError> {
         loop {
             self.check()?;
-            let (rows, last_wall_ms) = self.read_groups(saved.end, deletion.group)?;
+            let (rows, last_wall_ms) = self.read_frames(saved.end, deletion.frame)?;
             let end = rows.last().map_or(saved.end, |row| row.at);
-            let is_last = end.number + 1 == deletion.group;
+            let is_last = end.number + 1 == deletion.frame;
             let wall_ms = if is_last { deletion.wall_ms - 1 } else { last_wall_ms };
             let name = TailName {
                 base: saved.base.number,
@@ -134,8 +134,8 @@ impl Writer {
         }
     }
 
-    /// Reads about an object's worth of the groups between two others, and returns them with the time of the last.
-    fn read_groups(&self, after: Position, before: i64) -> Result<(Vec<Row>, i64), StoreError> {
+    /// Reads about an object's worth of the frames between two others, and returns them with the time of the last.
+    fn read_frames(&self, after: Position, before: i64) -> Result<(Vec<Row>, i64), StoreError> {
         let mut rows = Vec::new();
         let mut end = after;
         let mut bytes = 0;
@@ -144,15 +144,15 @@ impl Writer {
             let read = self.control.lock().read(end)?;
             let began = end;
             for row in read.into_iter().take_while(|row| row.at.number < before) {
-                let Some(group) = successor(end, &row, self.mirror.setup.format)? else { break };
-                wall_ms = group.wall_ms;
+                let Some(frame) = successor(end, &row, self.mirror.setup.format)? else { break };
+                wall_ms = frame.wall_ms;
                 bytes += row.body.len() as u64;
                 end = row.at;
                 rows.push(row);
             }
-            // A fail-over may have lost groups, which the next append brings back.
+            // A fail-over may have lost frames, which the next append brings back.
             if end == began {
-                return Err(StoreError::Busy(format!("the journal lacks group {}", end.number + 1)));
+                return Err(StoreError::Busy(format!("the journal lacks frame {}", end.number + 1)));
             }
         }
         Ok((rows, wall_ms))
@@ -160,12 +160,12 @@ impl Writer {
 }
 
 /// Decodes the row if it directly follows `end`.
-fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Group>, StoreError> {
-    let group = Group::decode(row, known)?;
-    Ok((row.at.number == end.number + 1 && group.predecessor == end.writer).then_some(group))
+fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Frame>, StoreError> {
+    let frame = Frame::decode(row, known)?;
+    Ok((row.at.number == end.number + 1 && frame.predecessor == end.writer).then_some(frame))
 }
 
-/// Each group has a checksum of its own, which covers its position.
+/// Each frame has a checksum of its own, which covers its position.
 fn encode(rows: &[Row]) -> Bytes {
     let mut out = fields::Writer::versioned(VERSION);
     out.count(rows.len());
@@ -239,12 +239,12 @@ impl Moment {
                 if row.at.number <= end.number {
                     continue;
                 }
-                let group = successor(end, &row, bucket.known_format)?
+                let frame = successor(end, &row, bucket.known_format)?
                     .ok_or_else(|| damaged("does not continue its checkpoint"))?;
-                if group.wall_ms > self.wall_ms {
+                if frame.wall_ms > self.wall_ms {
                     return Ok(mirror);
                 }
-                group.entries.iter().try_for_each(|entry| mirror.follow(entry))?;
+                frame.entries.iter().try_for_each(|entry| mirror.follow(entry))?;
                 end = row.at;
             }
             mirror.tidy()?;

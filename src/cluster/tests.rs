@@ -8,7 +8,7 @@ use oncelog_engine::fields::Writer;
 
 use super::backend::{Position, Row};
 use super::cache::Local;
-use super::format::{Entry, FORMAT, Group, ObjectName, Piece, Retained, seal};
+use super::format::{Entry, FORMAT, Frame, ObjectName, Piece, Retained, seal};
 use super::garbage::{MAX_TAILS, retain};
 use super::manifest::{ListedFile, Manifest};
 use super::node::Content;
@@ -34,7 +34,7 @@ fn retained(wall_ms: i64, is_root: bool) -> Retained {
     Retained { at: AT, wall_ms, floor: ObjectName { claim: 1, counter: 2, writer: 3 }, is_root }
 }
 
-fn group() -> Group {
+fn frame() -> Frame {
     let entries = vec![
         Entry::Claim { node: 1, format: 1 },
         Entry::Rows(vec![1, 2]),
@@ -49,7 +49,7 @@ fn group() -> Group {
         Entry::Checkpoints(vec![retained(6, true)]),
         Entry::Resign,
     ];
-    Group { format: 1, predecessor: 10, wall_ms: 11, confirmed: 6, entries }
+    Frame { format: 1, predecessor: 10, wall_ms: 11, confirmed: 6, entries }
 }
 
 fn file(number: u64, inline: &'static [u8], all: Spans<Piece>) -> ListedFile {
@@ -71,19 +71,19 @@ fn manifest() -> Manifest {
 /// Databases and buckets hold these bytes, so every later release must read them.
 #[test]
 fn format_1_stays_readable() {
-    let (group_bytes, manifest_bytes) = (include_bytes!("tests/group-1.bin"), include_bytes!("tests/manifest-1.bin"));
-    assert_eq!(Group::decode(&Row { at: AT, body: Bytes::from_static(group_bytes) }, FORMAT).unwrap(), group());
+    let (frame_bytes, manifest_bytes) = (include_bytes!("tests/group-1.bin"), include_bytes!("tests/manifest-1.bin"));
+    assert_eq!(Frame::decode(&Row { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), frame());
     assert_eq!(Manifest::decode(manifest_bytes, AT, FORMAT).unwrap(), manifest());
-    assert_eq!((&*group().encode(AT).body, &*manifest().encode(AT)), (&group_bytes[..], &manifest_bytes[..]));
+    assert_eq!((&*frame().encode(AT).body, &*manifest().encode(AT)), (&frame_bytes[..], &manifest_bytes[..]));
 }
 
 #[test]
 fn a_flipped_bit_a_cut_and_another_position_are_damage() {
     let decodes = |body: &[u8], at| {
-        Group::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok()
+        Frame::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok()
             || Manifest::decode(body, at, FORMAT).is_ok()
     };
-    for whole in [group().encode(AT).body, manifest().encode(AT)] {
+    for whole in [frame().encode(AT).body, manifest().encode(AT)] {
         assert!(decodes(&whole, AT) && !decodes(&whole, Position { lap: 0, ..AT }));
         for at in 0..whole.len() {
             let mut flipped = whole.to_vec();
@@ -95,9 +95,9 @@ fn a_flipped_bit_a_cut_and_another_position_are_damage() {
 
 #[test]
 fn a_newer_format_is_named() {
-    let claim = Group { entries: vec![Entry::Claim { node: 1, format: u8::MAX }], ..group() }.encode(AT);
+    let claim = Frame { entries: vec![Entry::Claim { node: 1, format: u8::MAX }], ..frame() }.encode(AT);
     for row in [claim, Row { at: AT, body: seal(Writer::versioned(u8::MAX), AT) }] {
-        assert!(Group::decode(&row, FORMAT).unwrap_err().to_string().ends_with("start a newer release"));
+        assert!(Frame::decode(&row, FORMAT).unwrap_err().to_string().ends_with("start a newer release"));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the way back from a leader's state, which has all sent entries, to that after its last confirmed group.
+//! Finds the way back from a leader's state, which has all sent entries, to that after its last confirmed frame.
 //!
 //! Each entry leaves a note of what it replaces, until it is confirmed. There are no more notes than waiting entries.
 
@@ -12,7 +12,7 @@ use super::backend::Position;
 use super::directory::{Dir, Directory};
 use super::format::{Entry, FileNumber};
 use super::mirror::State;
-use super::node::{Content, Node};
+use super::node::{Content, ReplicatedFile};
 
 /// The files of a directory, by name.
 type Names = SortedMap<String, FileNumber>;
@@ -36,12 +36,12 @@ pub(super) struct Unconfirmed {
     notes: VecDeque<(u64, Before)>,
     /// How many of the entries are commits.
     pub(super) commits: usize,
-    /// The last confirmed group, and when it was confirmed.
+    /// The last confirmed frame, and when it was confirmed.
     at: Position,
     wall_ms: i64,
 }
 
-/// The files as they were after a confirmed group.
+/// The files as they were after a confirmed frame.
 pub(super) struct Confirmed {
     pub(super) at: Position,
     pub(super) wall_ms: i64,
@@ -55,7 +55,7 @@ fn names_of(dir: &Dir) -> Names {
 }
 
 /// The sent bytes of a file. Later changes leave the copy as it is, because chunks only grow.
-fn copy_of(node: &Node) -> Content {
+fn copy_of(node: &ReplicatedFile) -> Content {
     let content = node.content.lock();
     Content {
         sent: content.sent,
@@ -66,7 +66,7 @@ fn copy_of(node: &Node) -> Content {
     }
 }
 
-fn note_file(node: &Arc<Node>) -> Before {
+fn note_file(node: &Arc<ReplicatedFile>) -> Before {
     Before::File(node.number, Box::new(copy_of(node)))
 }
 
@@ -94,7 +94,7 @@ impl Unconfirmed {
         }
     }
 
-    /// The group `at` is confirmed, and with it this many entries of the queue.
+    /// The frame `at` is confirmed, and with it this many entries of the queue.
     pub(super) fn confirm(&mut self, entries: u64, at: Position, wall_ms: i64) {
         while let Some((_, note)) = self.notes.pop_front_if(|(number, _)| *number <= entries) {
             self.commits -= usize::from(matches!(note, Before::Commit));

@@ -21,7 +21,7 @@ use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::directory::Dir;
 use super::mirror::Mirror;
-use super::node::Node;
+use super::node::ReplicatedFile;
 
 /// Only the interval matters, because nothing is appended.
 pub const VIEW_SETTINGS: SegmentSettings = SegmentSettings {
@@ -41,7 +41,7 @@ pub(super) enum Purpose {
 
 /// How a view compares with its log now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Currency {
+pub enum Freshness {
     Current,
     /// The log has other segments. What the view has is still right.
     Outdated,
@@ -57,14 +57,14 @@ pub struct View {
     /// The segments as it found them, oldest first.
     segments: Vec<Arc<ViewedFile>>,
     /// The last comparison, and the mirror's count of reshapes then.
-    compared: Mutex<(Currency, u64)>,
+    compared: Mutex<(Freshness, u64)>,
 }
 
 struct ViewedFile {
     mirror: Arc<Mirror>,
     purpose: Purpose,
     /// `None` for a new file.
-    node: Option<Arc<Node>>,
+    node: Option<Arc<ReplicatedFile>>,
     truncations: u64,
     size: AtomicU64,
 }
@@ -73,12 +73,12 @@ pub(super) fn is_segment(path: &str) -> bool {
     path.ends_with(".log")
 }
 
-pub(super) fn segments(files: &Dir) -> impl Iterator<Item = (&String, &Arc<Node>)> {
+pub(super) fn segments(files: &Dir) -> impl Iterator<Item = (&String, &Arc<ReplicatedFile>)> {
     files.iter().filter(|(name, _)| is_segment(name))
 }
 
 /// Tells eviction which chunks to keep longest.
-fn mark(node: &Node, range: &Range<u64>, is_needed: bool) {
+fn mark(node: &ReplicatedFile, range: &Range<u64>, is_needed: bool) {
     for span in node.content.lock().local.overlapping(range) {
         if let Local::Chunk(chunk) = &span.value {
             chunk.is_needed_to_open.store(is_needed, Ordering::Relaxed);
@@ -92,7 +92,7 @@ impl View {
         self.mirror.sizes().followed_bytes
     }
 
-    /// Call this, [`grow`](Self::grow) and [`currency`](Self::currency) only between two polls of a follower. On a leader
+    /// Call this, [`grow`](Self::grow) and [`freshness`](Self::freshness) only between two polls of a follower. On a leader
     /// the files have bytes that are not confirmed.
     pub fn for_reading(mirror: &Arc<Mirror>, dir: &str) -> Self {
         let files = mirror.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
@@ -100,7 +100,7 @@ impl View {
     }
 
     pub(super) fn of(mirror: &Arc<Mirror>, dir: &str, files: &Dir, purpose: Purpose) -> Self {
-        let file = |(name, node): (&String, &Arc<Node>)| {
+        let file = |(name, node): (&String, &Arc<ReplicatedFile>)| {
             if purpose == Purpose::Warming {
                 mark(node, &(0..u64::MAX), false);
             }
@@ -112,7 +112,7 @@ impl View {
         let viewed: SortedMap<PathBuf, _> = files.iter().map(file).collect();
         let segments =
             segments(files).filter_map(|(name, _)| viewed.get(&Path::new(dir).join(name))).cloned().collect();
-        let compared = Mutex::new((Currency::Current, mirror.counters.reshapes.load(Ordering::Relaxed)));
+        let compared = Mutex::new((Freshness::Current, mirror.counters.reshapes.load(Ordering::Relaxed)));
         Self { mirror: Arc::clone(mirror), purpose, dir: dir.to_owned(), files: Mutex::new(viewed), segments, compared }
     }
 
@@ -132,7 +132,7 @@ impl View {
     }
 
     /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
-    pub fn currency(&self) -> Currency {
+    pub fn freshness(&self) -> Freshness {
         let (mut compared, reshapes) = (self.compared.lock(), self.mirror.counters.reshapes.load(Ordering::Relaxed));
         if compared.1 != reshapes {
             *compared = (self.compare(), reshapes);
@@ -140,17 +140,17 @@ impl View {
         compared.0
     }
 
-    fn compare(&self) -> Currency {
+    fn compare(&self) -> Freshness {
         let is_cut = |file: &Arc<ViewedFile>| {
             file.node.as_ref().is_some_and(|it| it.content.lock().truncations != file.truncations)
         };
         if self.files.lock().values().any(is_cut) {
-            return Currency::Void;
+            return Freshness::Void;
         }
         let state = self.mirror.state.lock();
         let now = state.directory.dirs().get(&self.dir).into_iter().flat_map(segments).map(|(_, node)| node.number);
         let then = self.segments.iter().filter_map(|file| Some(file.node.as_ref()?.number));
-        if now.eq(then) { Currency::Current } else { Currency::Outdated }
+        if now.eq(then) { Freshness::Current } else { Freshness::Outdated }
     }
 
     fn file(&self, path: &Path) -> io::Result<Arc<ViewedFile>> {
@@ -239,7 +239,7 @@ impl ViewedFile {
     }
 
     /// A short or changed transaction index would show aborted records, so a read that a truncation has met must fail.
-    fn unless_cut<T>(&self, node: &Node, read: io::Result<T>) -> io::Result<T> {
+    fn unless_cut<T>(&self, node: &ReplicatedFile, read: io::Result<T>) -> io::Result<T> {
         let is_whole = self.purpose == Purpose::Warming || node.content.lock().truncations == self.truncations;
         if is_whole {
             read

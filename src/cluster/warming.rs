@@ -18,7 +18,7 @@ use oncelog_store::log::{Log, LogFacts, Replay};
 
 use super::directory::Dir;
 use super::mirror::Mirror;
-use super::node::Node;
+use super::node::ReplicatedFile;
 use super::spans::length;
 use super::view::{Purpose, VIEW_SETTINGS, View};
 
@@ -34,7 +34,7 @@ pub struct Warmer {
 
 /// A number that changes when other bytes of the files are missing from the cache, and is 0 if none are.
 fn coldness(files: &Dir) -> u64 {
-    let of_node = |node: &Arc<Node>| {
+    let of_node = |node: &Arc<ReplicatedFile>| {
         let content = node.content.lock();
         let missing = content.size - content.local.all().iter().map(|span| length(&span.range)).sum::<u64>();
         missing.wrapping_mul(node.number.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)

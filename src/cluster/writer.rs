@@ -1,5 +1,5 @@
 //! The leader's side of the journal. An entry is *sent* when it is queued here, and *confirmed* when the database has
-//! acknowledged its group. Nothing may be answered or read before that.
+//! acknowledged its frame. Nothing may be answered or read before that.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,7 +15,7 @@ use oncelog_store::StoreError;
 use super::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
 use super::bulk::Meter;
 use super::chain::{Chain, Resync};
-use super::format::{Entry, Group, ObjectName};
+use super::format::{Entry, Frame, ObjectName};
 use super::members::{Condition, Description, announce, halted_advice, stopped_row};
 use super::mirror::{Mirror, State};
 use super::tails::{Deletion, Saved};
@@ -25,19 +25,19 @@ pub const DEPOSED: &str = "another broker has taken over";
 
 #[derive(Default)]
 pub(super) struct Queue {
-    /// `None` marks a checkpoint's cut, with which a group ends.
+    /// `None` marks a checkpoint's cut, with which a frame ends.
     entries: VecDeque<Option<Entry>>,
     pub(super) bytes: usize,
-    /// How many entries were queued, and how many groups were formed.
+    /// How many entries were queued, and how many frames were formed.
     pushed: u64,
-    groups: u64,
+    frames: u64,
     /// How many of the entries changed a file or a row.
     changes: u64,
     /// The value of `pushed` after each waiting commit that changes ACLs or credentials.
     rules: VecDeque<u64>,
     /// The waiting commits that delete a topic.
     deletions: VecDeque<QueuedDeletion>,
-    /// The times of the last deletion that was queued, and of the last that is in a group.
+    /// The times of the last deletion that was queued, and of the last that is in a frame.
     queued_deletion_ms: Option<i64>,
     formed_deletion_ms: Option<i64>,
 }
@@ -48,7 +48,7 @@ struct QueuedDeletion {
     wall_ms: i64,
 }
 
-/// The entries of a group.
+/// The entries of a frame.
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Taken {
@@ -77,7 +77,7 @@ impl Queue {
         self.rules.push_back(self.pushed);
     }
 
-    /// Marks the last entry as a topic's deletion, and returns its time. All groups and cuts before it have this time at
+    /// Marks the last entry as a topic's deletion, and returns its time. All frames and cuts before it have this time at
     /// most, and all others a later one.
     pub(super) fn mark_deletion(&mut self, now_ms: i64) -> i64 {
         let wall_ms = self.time_of_next(now_ms);
@@ -91,7 +91,7 @@ impl Queue {
         later_than(self.queued_deletion_ms, now_ms)
     }
 
-    /// The time of the group that was just taken.
+    /// The time of the frame that was just taken.
     fn time_of_taken(&self, now_ms: i64) -> i64 {
         let wall_ms = later_than(self.formed_deletion_ms, now_ms);
         self.deletions.front().map_or(wall_ms, |next| wall_ms.min(next.wall_ms))
@@ -149,9 +149,9 @@ pub struct Writer {
     /// Held while a tail is saved, before all other locks.
     pub(super) saved_tail: Mutex<Saved>,
     confirmed: AtomicI64,
-    /// The newest confirmed group that has entries.
-    filled_group: AtomicI64,
-    rules_group: AtomicI64,
+    /// The newest confirmed frame that has entries.
+    filled_frame: AtomicI64,
+    rules_frame: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
     /// Until when a large entry may take to be confirmed, with all attempts.
@@ -164,7 +164,7 @@ pub struct Writer {
     fate: OnceLock<Fate>,
 }
 
-/// What a leader that has ended knows about its confirmed groups.
+/// What a leader that has ended knows about its confirmed frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     /// The database has them, or a restore has replaced them.
@@ -173,16 +173,16 @@ enum Fate {
     InDoubt,
 }
 
-/// How many entries and groups of the [`Queue`] have reached a stage.
+/// How many entries and frames of the [`Queue`] have reached a stage.
 #[derive(Clone, Copy, Default)]
 struct Counted {
     entries: u64,
-    groups: u64,
+    frames: u64,
 }
 
 struct Appender {
     chain: Chain,
-    /// The format of the last claim that is in a group.
+    /// The format of the last claim that is in a frame.
     format: u8,
     formed: Counted,
     confirmed: Counted,
@@ -235,9 +235,9 @@ impl Writer {
             names: Arc::new(Mutex::new(names)),
             meter: Mutex::default(),
             saved_tail: Mutex::default(),
-            filled_group: AtomicI64::new(0),
+            filled_frame: AtomicI64::new(0),
             confirmed: AtomicI64::new(at.number),
-            rules_group: AtomicI64::new(at.number),
+            rules_frame: AtomicI64::new(at.number),
             renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
             sending_until_mono_ms: AtomicI64::new(i64::MIN),
             journal_bytes: AtomicU64::new(0),
@@ -253,17 +253,17 @@ impl Writer {
         &self.mirror
     }
 
-    /// Returns when all entries that were queued at the call are confirmed, and a group that was formed after it. A
+    /// Returns when all entries that were queued at the call are confirmed, and a frame that was formed after it. A
     /// deposed leader can confirm none. The caller does the appending, and retries while the database is away.
     ///
     /// # Errors
     /// `Deposed` or `Broken`, if this process no longer leads or its cache has failed.
     pub fn confirm(&self) -> Result<(), StoreError> {
         let state = self.mirror.state.lock();
-        let (entries, groups) = (state.queue.pushed, state.queue.groups);
+        let (entries, frames) = (state.queue.pushed, state.queue.frames);
         drop(state);
         let mut appender = self.appender.lock();
-        while appender.confirmed.entries < entries || appender.confirmed.groups <= groups {
+        while appender.confirmed.entries < entries || appender.confirmed.frames <= frames {
             self.check()?;
             let attempt = self.attempt(&mut appender);
             if appender.failures > 0 || attempt.is_err() {
@@ -290,19 +290,19 @@ impl Writer {
         }
         let row = self.form(appender);
         let bytes = row.body.len() as u64;
-        if bytes > 2 * self.mirror.sizes().group_bytes as u64 {
+        if bytes > 2 * self.mirror.sizes().frame_bytes as u64 {
             let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / self.mirror.sizes().slowest_bytes_per_ms);
             self.sending_until_mono_ms.store(until_mono_ms, Ordering::Relaxed);
         }
         if !appender.chain.append(row)? {
-            return Err(Unavailable::new("the journal does not end with this broker's last group".to_owned()));
+            return Err(Unavailable::new("the journal does not end with this broker's last frame".to_owned()));
         }
         self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
-        if bytes >= self.mirror.sizes().group_bytes as u64 / 2 {
+        if bytes >= self.mirror.sizes().frame_bytes as u64 / 2 {
             self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
         }
         if appender.confirmed.entries < appender.formed.entries {
-            self.filled_group.store(appender.chain.confirmed.number, Ordering::Relaxed);
+            self.filled_frame.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
         let wall_ms = self.mirror.now().wall_ms;
@@ -318,11 +318,11 @@ impl Writer {
     fn resync(&self, appender: &mut Appender) -> Result<bool, Unavailable> {
         appender.resyncs += 1;
         match appender.chain.resync(self.mirror.now().mono_ms)? {
-            Resync::Continues { .. } if is_in(Bug::FoundGroupConfirmed) => {
+            Resync::Continues { .. } if is_in(Bug::FoundFrameConfirmed) => {
                 (appender.confirmed, appender.chain.confirmed) = (appender.formed, appender.chain.end());
             }
             Resync::Continues { resent } => {
-                self.mirror.counters.resent_groups.fetch_add(resent, Ordering::Relaxed);
+                self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
                 return Ok(false);
             }
             Resync::Overtaken | Resync::Trimmed => {
@@ -333,25 +333,25 @@ impl Writer {
         Ok(true)
     }
 
-    /// A group's bytes are fixed from here on. After a failure it is empty, so that unconfirmed groups cannot pile up.
+    /// A frame's bytes are fixed from here on. After a failure it is empty, so that unconfirmed frames cannot pile up.
     fn form(&self, appender: &mut Appender) -> Row {
         let (setup, end) = (&self.mirror.setup, appender.chain.end());
         let mut state = self.mirror.state.lock();
         let queue = &mut state.queue;
         let Taken { entries, begins_with_deletion, ends_at_cut } =
-            if appender.failures == 0 { queue.take(setup.sizes.group_bytes) } else { Taken::default() };
-        if is_in(Bug::RetriedGroupGrows) && appender.failures > 0 {
-            // These entries were added to the retried group, but the journal has its first version.
-            drop(queue.take(setup.sizes.group_bytes));
+            if appender.failures == 0 { queue.take(setup.sizes.frame_bytes) } else { Taken::default() };
+        if is_in(Bug::RetriedFrameGrows) && appender.failures > 0 {
+            // These entries were added to the retried frame, but the journal has its first version.
+            drop(queue.take(setup.sizes.frame_bytes));
         }
-        queue.groups += 1;
-        appender.formed = Counted { entries: queue.taken(), groups: queue.groups };
+        queue.frames += 1;
+        appender.formed = Counted { entries: queue.taken(), frames: queue.frames };
         while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.entries).is_some() {
-            self.rules_group.store(end.number + 1, Ordering::Relaxed);
+            self.rules_frame.store(end.number + 1, Ordering::Relaxed);
         }
         let wall_ms = queue.time_of_taken(setup.timing.now().wall_ms);
         if begins_with_deletion {
-            state.last_deletion = Some(Deletion { group: end.number + 1, wall_ms });
+            state.last_deletion = Some(Deletion { frame: end.number + 1, wall_ms });
         }
         drop(state);
         let raises = appender.trimmed.take() == Some((end.lap, appender.resyncs));
@@ -360,9 +360,9 @@ impl Writer {
             appender.last_cut = at;
         }
         let confirmed = appender.chain.confirmed.number;
-        let group = Group { format: appender.format, predecessor: end.writer, wall_ms, confirmed, entries };
-        appender.format = group.claimed_format().unwrap_or(appender.format);
-        group.encode(at)
+        let frame = Frame { format: appender.format, predecessor: end.writer, wall_ms, confirmed, entries };
+        appender.format = frame.claimed_format().unwrap_or(appender.format);
+        frame.encode(at)
     }
 
     /// The position of the last cut, once it is confirmed.
@@ -440,7 +440,7 @@ impl Writer {
         self.ended.get_or_init(|| error);
     }
 
-    /// Whether the confirmed groups may now exist nowhere but in this process. `is_silent` says that the database has not
+    /// Whether the confirmed frames may now exist nowhere but in this process. `is_silent` says that the database has not
     /// confirmed anything for a lease.
     pub fn may_be_last_copy(&self, is_silent: bool) -> bool {
         match self.fate.get() {
@@ -488,20 +488,20 @@ impl Writer {
         names.open.first().copied().unwrap_or(names.next)
     }
 
-    /// The number of the newest confirmed group.
+    /// The number of the newest confirmed frame.
     pub fn position(&self) -> i64 {
         self.confirmed.load(Ordering::Relaxed)
     }
 
-    /// Whether followers can apply all confirmed entries. They need a later group to know that one is confirmed.
+    /// Whether followers can apply all confirmed entries. They need a later frame to know that one is confirmed.
     pub fn has_shown_all(&self) -> bool {
-        self.filled_group.load(Ordering::Relaxed) < self.position()
+        self.filled_frame.load(Ordering::Relaxed) < self.position()
     }
 
-    /// The number of the newest group that may have changed ACLs or credentials. At first that is the claim, because the
+    /// The number of the newest frame that may have changed ACLs or credentials. At first that is the claim, because the
     /// last leader may have ended before its followers had its last change.
-    pub fn rules_group(&self) -> i64 {
-        self.rules_group.load(Ordering::Relaxed)
+    pub fn rules_frame(&self) -> i64 {
+        self.rules_frame.load(Ordering::Relaxed)
     }
 
     /// When the last successful append began. Nobody has taken over before then.
@@ -524,7 +524,7 @@ impl Writer {
         self.journal_bytes.load(Ordering::Relaxed)
     }
 
-    /// The size of all groups that this leader has appended.
+    /// The size of all frames that this leader has appended.
     pub fn appended_bytes(&self) -> u64 {
         self.appended_bytes.load(Ordering::Relaxed)
     }
@@ -534,7 +534,7 @@ impl Writer {
         self.mirror.state.lock().queue.changes
     }
 
-    /// How many `Stored` entries are in no group yet.
+    /// How many `Stored` entries are in no frame yet.
     #[cfg(feature = "testing")]
     pub fn queued_pieces(&self) -> usize {
         let state = self.mirror.state.lock();

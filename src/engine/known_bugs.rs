@@ -72,9 +72,9 @@ pub enum Bug {
     /// A record that waits for its dead letter is stored as done.
     DeadRecordsStoredAsDone,
     /// A batch of dead letters is appended although its producer id is not stored.
-    ShipmentNotStored,
+    PendingBatchNotStored,
     /// A batch of dead letters whose result is unknown is sent again under a new producer id.
-    ShipmentNotRepeated,
+    PendingBatchNotRepeated,
     /// A partition goes to its next member while the previous one is still revoking it.
     RevokedPartitionReassigned,
     /// What a member is assigned within a group epoch is not stored.
@@ -90,19 +90,19 @@ pub enum Bug {
     /// A group that raises the lap is appended again without the trim that a fail-over has lost.
     LapRaisedWithoutTrim,
     /// A group that is found in the journal after an error counts as confirmed.
-    FoundGroupConfirmed,
+    FoundFrameConfirmed,
     /// A group gets more entries when it is appended again.
-    RetriedGroupGrows,
+    RetriedFrameGrows,
     /// A marker enters the cluster's journal before its decision.
     MarkerSentBeforeDecision,
     /// A resync asks for the last group that was sent, not the last that was confirmed.
     ResyncFromLastSent,
     /// A follower applies a group as soon as it has read it.
-    UnconfirmedGroupApplied,
+    UnconfirmedFrameApplied,
     /// Group commit releases its waiters without a confirm.
     ReplyBeforeConfirm,
     /// A reply that stores nothing, such as that of OffsetFetch, waits for no new group.
-    ReadWithoutNewGroup,
+    ReadWithoutNewFrame,
     /// AddPartitionsToTxn is answered before its row is confirmed, as on a single node.
     AdditionNotConfirmed,
     /// EndTxn is answered when its partitions have reported, although a deleted one reports without any group.

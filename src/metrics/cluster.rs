@@ -35,7 +35,7 @@ pub(super) struct Cluster {
     confirms: Histogram,
     group_bytes: Histogram,
     failed_appends: IntCounter,
-    resent_groups: IntCounter,
+    resent_frames: IntCounter,
     journal_bytes: IntGauge,
     follower_lag: Gauge,
     checkpoint: Gauge,
@@ -61,7 +61,7 @@ pub struct ClusterGauges {
     pub cache_bytes: u64,
     pub cache_misses: u64,
     pub lost_pieces: u64,
-    pub resent_groups: u64,
+    pub resent_frames: u64,
     pub checkpoint_wall_ms: Option<i64>,
     pub sign_wall_ms: Option<i64>,
     pub rescue_wall_ms: Option<i64>,
@@ -98,10 +98,10 @@ impl Cluster {
             standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
             wants_standby: settings.database_replication == DatabaseReplication::Standby,
             claims: counter("claims", "Times this broker has taken the lead")?,
-            confirms: registrar.histogram("cluster_confirm_duration_seconds", "Time for the database to confirm a group", BUCKETS)?,
-            group_bytes: registrar.histogram("cluster_group_bytes", "Size of the groups that were confirmed", GROUP_BUCKETS)?,
+            confirms: registrar.histogram("cluster_confirm_duration_seconds", "Time for the database to confirm a frame", BUCKETS)?,
+            group_bytes: registrar.histogram("cluster_group_bytes", "Size of the frames that were confirmed", GROUP_BUCKETS)?,
             failed_appends: counter("failed_appends", "Appends that the database has refused or not confirmed")?,
-            resent_groups: counter("resent_groups", "Confirmed groups that the database had lost, and that were appended again")?,
+            resent_frames: counter("resent_groups", "Confirmed frames that the database had lost, and that were appended again")?,
             journal_bytes: gauge("journal_bytes", "Space that the journal takes in the database, as its leader measures it")?,
             follower_lag: registrar.gauge("cluster_follower_lag_seconds", "How long this follower has last taken to reach the end of the journal")?,
             checkpoint: registrar.gauge("cluster_checkpoint_timestamp_seconds", checkpoint)?,
@@ -175,7 +175,7 @@ impl Metrics {
         raise(&cluster.served_bytes, gauges.served_bytes);
         raise(&cluster.cache_misses, gauges.cache_misses);
         raise(&cluster.lost_pieces, gauges.lost_pieces);
-        raise(&cluster.resent_groups, gauges.resent_groups);
+        raise(&cluster.resent_frames, gauges.resent_frames);
     }
 
     pub fn set_following(&self, is_warm: bool, is_leader_unreachable: bool) {
@@ -213,7 +213,7 @@ impl Metrics {
         self.cluster.iter().for_each(|cluster| cluster.follower_lag.set(seconds(lag_ms)));
     }
 
-    pub fn group_confirmed(&self, bytes: usize, took: Duration) {
+    pub fn frame_confirmed(&self, bytes: usize, took: Duration) {
         let Some(cluster) = &self.cluster else { return };
         cluster.confirms.observe(took.as_secs_f64());
         cluster.group_bytes.observe(u32::try_from(bytes).unwrap_or(u32::MAX).into());

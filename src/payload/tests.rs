@@ -175,9 +175,9 @@ fn record(name: &str, kinds: &[&str]) -> Source {
 
 #[test]
 fn a_shared_type_may_define_or_name_its_own_types() {
-    let currency = r#"{"type": "enum", "name": "Currency", "symbols": ["EUR"]}"#;
-    let (defining, naming) = (record("Money", &[currency]).text, record("Money", &[r#""shop.Currency""#]).text);
-    let references = [record("Price", &[&defining]), record("Refund", &[currency, &naming])];
+    let freshness = r#"{"type": "enum", "name": "Currency", "symbols": ["EUR"]}"#;
+    let (defining, naming) = (record("Money", &[freshness]).text, record("Money", &[r#""shop.Currency""#]).text);
+    let references = [record("Price", &[&defining]), record("Refund", &[freshness, &naming])];
     let decoded = parse("AVRO", r#""shop.Refund""#, &references).unwrap().decode(&[0, 0]);
     assert_eq!(decoded.unwrap(), r#"{"f0":"EUR","f1":{"f0":"EUR"}}"#);
 }

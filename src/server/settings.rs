@@ -15,7 +15,7 @@ use oncelog_runtime::events::Events;
 use oncelog_runtime::messages::{CatalogUpdate, PartitionConfig};
 use oncelog_runtime::owners::group_commit::GroupCommit;
 use oncelog_runtime::owners::partition::load::PartitionSource;
-use oncelog_runtime::owners::partition::{CHECKPOINT_BYTES, PartitionSettings};
+use oncelog_runtime::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_store::disk::Disk;
 use oncelog_store::space::{Space, SpaceLimits};
@@ -76,7 +76,7 @@ pub(super) fn partition_settings(
         incarnation: starts.current(),
         starts: starts.clone(),
         config: Arc::new(config.clone()),
-        checkpoint_bytes: CHECKPOINT_BYTES,
+        recovery_point_bytes: RECOVERY_POINT_BYTES,
         unverified: Arc::default(),
         producers: Arc::default(),
         commits: Arc::new(commits),

@@ -26,7 +26,7 @@ use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
 use oncelog_cluster::{Follower, Limits};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::{Candidacy, Candidate, Opening};
-use oncelog_runtime::owners::partition::checkpoint_bytes_within;
+use oncelog_runtime::owners::partition::recovery_point_bytes_within;
 use oncelog_runtime::scheduler::router::OnBroken;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
@@ -140,7 +140,7 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
     let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
     let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
-    let checkpoint_bytes = checkpoint_bytes_within(writer.mirror().limits().cache_bytes);
+    let recovery_point_bytes = recovery_point_bytes_within(writer.mirror().limits().cache_bytes);
     let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
     // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
     let measured = Arc::clone(&space);
@@ -148,5 +148,5 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
         writer.confirm()?;
         measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
     });
-    Ok(DataDir { disk, space, rows, boot, flush_rows, checkpoint_bytes })
+    Ok(DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes })
 }

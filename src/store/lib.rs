@@ -22,7 +22,7 @@ pub mod names;
 pub mod os_disk;
 pub mod parallel;
 pub mod restored;
-pub mod scrub_checkpoint;
+pub mod scrub_position;
 mod sizes;
 pub mod space;
 pub mod this_boot;

@@ -19,7 +19,7 @@ use crate::meta::{every_row, open, state};
 use crate::segments::{DIR, SETTINGS, batch};
 use crate::{Choices, Seeds, random_choices};
 
-/// A group's header has its checksum at bytes 4 to 8, and ends with the length of its content.
+/// A frame's header has its checksum at bytes 4 to 8, and ends with the length of its content.
 const HEADER_BYTES: usize = 44;
 const PART: PartitionId = PartitionId(1);
 const TOPIC: TopicId = TopicId([7; 16]);
@@ -27,14 +27,14 @@ const TOPIC: TopicId = TopicId([7; 16]);
 /// All rows, and the bytes of the log.
 type Contents = (String, Vec<u8>);
 
-/// A broker that lost power after some groups of one block each.
+/// A broker that lost power after some frames of one block each.
 struct Crashed {
     dir: tempfile::TempDir,
     meta_files: [(&'static str, Vec<u8>); 2],
     disk: MemDisk,
-    /// The groups without their padding.
-    groups: Vec<Vec<u8>>,
-    /// The contents after each group.
+    /// The frames without their padding.
+    frames: Vec<Vec<u8>>,
+    /// The contents after each frame.
     states: Vec<Contents>,
 }
 
@@ -57,15 +57,15 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
         let header = Header::read(&batch).unwrap();
         let batch = AssignedBatch::new(batch.into(), header.base_offset, header.leader_epoch);
         journal.add_batches(PART, log.take_unsynced().unwrap(), vec![batch]);
-        let group = journal.next_group().unwrap();
-        group.write(&mut Vec::new()).unwrap();
-        journal.written(&group);
+        let frame = journal.next_frame().unwrap();
+        frame.write(&mut Vec::new()).unwrap();
+        journal.written(&frame);
         states.push(contents(&meta, &disk));
     }
     let file = disk.content(Path::new(FILES[0])).unwrap();
     let length = |block: &[u8]| u32::from_be_bytes(*block[..HEADER_BYTES].last_chunk().unwrap()) as usize;
-    let groups = file.chunks(BLOCK_BYTES).map(|block| block[..HEADER_BYTES + length(block)].to_vec());
-    Crashed { dir, meta_files, disk, groups: groups.take(states.len()).collect(), states }
+    let frames = file.chunks(BLOCK_BYTES).map(|block| block[..HEADER_BYTES + length(block)].to_vec());
+    Crashed { dir, meta_files, disk, frames: frames.take(states.len()).collect(), states }
 });
 
 fn start(root: &Path, disk: &MemDisk, id: u64) -> Result<(Meta, OpenedJournal), StoreError> {
@@ -79,35 +79,35 @@ fn contents(meta: &Meta, disk: &MemDisk) -> Contents {
 }
 
 /// Sets the length and the checksum, so that the damage reaches the decoders of entries and commits.
-fn repair(group: &mut Vec<u8>) {
-    group.resize(group.len().clamp(HEADER_BYTES, BLOCK_BYTES), 0);
-    let length = (group.len() - HEADER_BYTES) as u32;
-    group[HEADER_BYTES - 4..HEADER_BYTES].copy_from_slice(&length.to_be_bytes());
-    let checksum = crc32c::crc32c(&group[8..]);
-    group[4..8].copy_from_slice(&checksum.to_be_bytes());
+fn repair(frame: &mut Vec<u8>) {
+    frame.resize(frame.len().clamp(HEADER_BYTES, BLOCK_BYTES), 0);
+    let length = (frame.len() - HEADER_BYTES) as u32;
+    frame[HEADER_BYTES - 4..HEADER_BYTES].copy_from_slice(&length.to_be_bytes());
+    let checksum = crc32c::crc32c(&frame[8..]);
+    frame[4..8].copy_from_slice(&checksum.to_be_bytes());
 }
 
 pub(crate) fn check(input: &[u8]) {
-    let Crashed { dir, meta_files, disk, groups, states } = &*CRASHED;
+    let Crashed { dir, meta_files, disk, frames, states } = &*CRASHED;
     let mut choices = Choices(input);
-    let (is_repaired, index) = (choices.below(4) > 0, choices.below(groups.len()));
-    let mut group = groups[index].clone();
-    (0..choices.below(4)).for_each(|_| choices.damage(&mut group));
+    let (is_repaired, index) = (choices.below(4) > 0, choices.below(frames.len()));
+    let mut frame = frames[index].clone();
+    (0..choices.below(4)).for_each(|_| choices.damage(&mut frame));
     if is_repaired {
-        repair(&mut group);
+        repair(&mut frame);
     }
-    group.resize(BLOCK_BYTES, 0);
+    frame.resize(BLOCK_BYTES, 0);
     let disk = disk.crash(PowerCut::LoseAll);
-    disk.open(Path::new(FILES[0])).unwrap().write_through(&group, (index * BLOCK_BYTES) as u64).unwrap();
+    disk.open(Path::new(FILES[0])).unwrap().write_through(&frame, (index * BLOCK_BYTES) as u64).unwrap();
     meta_files.iter().for_each(|(name, bytes)| fs::write(dir.path().join(name), bytes).unwrap());
     let recover = |disk: &MemDisk, id| start(dir.path(), disk, id).map(|(meta, _)| contents(&meta, disk));
     let found = recover(&disk, 2);
-    if group.starts_with(&groups[index]) {
+    if frame.starts_with(&frames[index]) {
         assert_eq!(found.as_ref().ok(), states.last());
-    } else if !is_repaired && index + 1 == groups.len() {
-        assert_eq!(found.as_ref().ok(), states.get(index - 1), "a torn last group is dropped whole");
+    } else if !is_repaired && index + 1 == frames.len() {
+        assert_eq!(found.as_ref().ok(), states.get(index - 1), "a torn last frame is dropped whole");
     } else if !is_repaired {
-        assert!(found.is_err(), "a flushed group is lost without an error");
+        assert!(found.is_err(), "a flushed frame is lost without an error");
     }
     match found {
         Ok(found) => assert_eq!(recover(&disk.crash(PowerCut::LoseAll), 3).unwrap(), found, "the next start differs"),

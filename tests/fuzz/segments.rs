@@ -127,7 +127,7 @@ fn write(choices: &mut Choices<'_>, how: &mut LogFacts<'_>) -> (MemDisk, History
             log.record_synced(job.end());
         }
         if then == 11 {
-            how.point = log.checkpoint(&state.0.snapshot(), log.next_offset()).unwrap();
+            how.point = log.write_recovery_point(&state.0.snapshot(), log.next_offset()).unwrap();
         }
     }
     how.proven_end = log.synced_offset();

@@ -238,7 +238,7 @@ fn a_deposed_leader_gives_no_answer_that_it_could_get_wrong() {
     assert_eq!(metric(&broker, "oncelog_ready"), 1.0);
     let mut follower =
         Box::new(Follower::start(&Setup { connect: journal.unaffected(), ..broker.back_ends.setup(&dir) }).unwrap());
-    while follower.poll().unwrap().groups > 0 {}
+    while follower.poll().unwrap().frames > 0 {}
     assert!(matches!(follower.claim().unwrap(), Claimed::Won(_)));
     journal.set_away(false);
     eventually("the leader ends", || broker.is_broken().then_some(()));

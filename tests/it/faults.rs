@@ -387,7 +387,7 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     assert!(broker.connect().owner("another").id > again.id);
 }
 
-/// Resets with a commit whose markers are delayed, a commit in its seal round, and a member waiting in a group.
+/// Resets with a commit whose markers are delayed, a commit in its seal attempt, and a member waiting in a group.
 #[test]
 fn a_reset_releases_waiting_requests() {
     let broker = declaring("t", 2);

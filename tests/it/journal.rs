@@ -200,7 +200,7 @@ fn a_lost_journal_is_refused_and_the_way_out_works() {
         fs::write(path, bytes).unwrap();
     };
     let remove = |path: &Path| fs::remove_file(path).unwrap();
-    for (damage, words) in [(flip as fn(&Path), "group 1, which was flushed"), (remove, "journal-0 is missing")] {
+    for (damage, words) in [(flip as fn(&Path), "frame 1, which was flushed"), (remove, "journal-0 is missing")] {
         let (mut server, data) = broker(&[]);
         write(&server, "first");
         write(&server, "second");

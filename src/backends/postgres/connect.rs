@@ -77,8 +77,8 @@ impl Connector {
         }
     }
 
-    pub(super) fn note_group(&self, number: i64) {
-        self.chosen.note_group(number);
+    pub(super) fn note_frame(&self, number: i64) {
+        self.chosen.note_frame(number);
     }
 
     /// If another server is better, the next call of every connection fails.

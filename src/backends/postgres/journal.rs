@@ -60,11 +60,11 @@ impl SharedJournal for Journal {
     }
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
-        debug_assert_eq!(row.at.number, after.number + 1, "the database numbers a group after its predecessor");
+        debug_assert_eq!(row.at.number, after.number + 1, "the database numbers a frame after its predecessor");
         if row.at.writer != after.writer {
             self.0.compare_hosts();
         }
-        self.0.note_group(after.number);
+        self.0.note_frame(after.number);
         self.call(async |session| {
             let (query, body) = (Query::Append(Table::of_lap(after.lap)), Unlogged(&row.body));
             Ok(session.commit(query, &[&after.number, &after.writer, &row.at.writer, &row.at.lap, &body]).await? == 1)
@@ -72,7 +72,7 @@ impl SharedJournal for Journal {
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
-        self.0.note_group(after.number);
+        self.0.note_frame(after.number);
         self.call(async |session| {
             let statement = session.statement(Query::Read(Table::of_lap(after.lap))).await?;
             let mut found = pin!(session.client.query_raw(&statement, [after.number]).await?);
@@ -150,7 +150,7 @@ impl SharedJournal for Journal {
     }
 }
 
-/// Bytes that stay out of the log. At debug level the library prints every parameter, and groups hold records and credentials.
+/// Bytes that stay out of the log. At debug level the library prints every parameter, and frames hold records and credentials.
 struct Unlogged<'a>(&'a [u8]);
 
 impl fmt::Debug for Unlogged<'_> {

@@ -34,7 +34,7 @@ pub(super) enum Wanted {
 pub(super) struct Chosen {
     started: Mutex<String>,
     timeline: AtomicI64,
-    /// The highest number of a group that the process has appended or read.
+    /// The highest number of a frame that the process has appended or read.
     last: AtomicI64,
 }
 
@@ -43,7 +43,7 @@ impl Chosen {
         *self.started.lock() == server.started
     }
 
-    pub(super) fn note_group(&self, number: i64) {
+    pub(super) fn note_frame(&self, number: i64) {
         self.last.fetch_max(number, Ordering::Relaxed);
     }
 
@@ -65,7 +65,7 @@ impl Chosen {
 struct Progress {
     /// Each promotion raises it.
     timeline: i64,
-    /// The number of the journal's last group, if there is a cluster.
+    /// The number of the journal's last frame, if there is a cluster.
     last: Option<i64>,
     is_stalled: bool,
 }
@@ -187,7 +187,7 @@ mod tests {
         let server = |timeline, last, is_stalled| Progress { timeline, last, is_stalled };
         for (what, winner, loser) in [
             ("just promoted", server(2, Some(9), true), server(1, Some(9), true)),
-            ("the old one has an unconfirmed group", server(2, Some(9), false), server(1, Some(10), true)),
+            ("the old one has an unconfirmed frame", server(2, Some(9), false), server(1, Some(10), true)),
             ("the old one is back without waiting for standbys", server(2, Some(50), true), server(1, Some(9), false)),
             ("a standby was promoted by mistake", server(1, Some(50), false), server(2, Some(9), false)),
             ("a copy of the primary", server(1, Some(50), false), server(1, Some(9), false)),

@@ -151,7 +151,7 @@ pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
 
-/// A socket that notes whenever bytes pass, so that a large group on a slow link is not taken for silence.
+/// A socket that notes whenever bytes pass, so that a large frame on a slow link is not taken for silence.
 pub(super) struct Watched {
     pub(super) socket: Box<dyn Socket>,
     pub(super) has_moved: Arc<AtomicBool>,

@@ -21,7 +21,7 @@ use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
 use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use oncelog_wire::{Api, codes};
 
-use super::lease::Wait;
+use super::allotment::Wait;
 use super::rights::RightsCache;
 use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use super::traces::{Trace, TraceFact};
@@ -147,7 +147,7 @@ impl Call {
 
     /// Gives back the budgets that other requests queue for, if there is other memory for this one.
     pub(super) fn begin_waiting(&self, wait: Wait) -> bool {
-        self.peer.state.lease.lock().upgrade().is_none_or(|lease| lease.begin_waiting(wait))
+        self.peer.state.allotment.lock().upgrade().is_none_or(|allotment| allotment.begin_waiting(wait))
     }
 
     /// Reserves a [fair share](oncelog_runtime::reading::log_reads::Reads::fair_share) of `wanted` bytes for records.
@@ -168,8 +168,8 @@ impl Call {
     /// budgets when the coordinator has taken it, because the group's memory is counted from then on.
     pub(super) async fn parked<T>(&self, ctx: &Ctx, reply: impl Future<Output = T>) -> T {
         *self.body.lock() = Bytes::new();
-        let (mut reply, lease) = (pin!(reply), self.peer.state.lease.lock().upgrade());
-        if lease.as_ref().is_some_and(|lease| !lease.is_small()) {
+        let (mut reply, allotment) = (pin!(reply), self.peer.state.allotment.lock().upgrade());
+        if allotment.as_ref().is_some_and(|allotment| !allotment.is_small()) {
             tokio::select! {
                 biased;
                 reply = &mut reply => return reply,
@@ -177,8 +177,8 @@ impl Call {
                 _ = ctx.broker.describe_txns(Vec::new()) => {}
             }
         }
-        if let Some(lease) = lease {
-            lease.release();
+        if let Some(allotment) = allotment {
+            allotment.release();
         }
         reply.await
     }

@@ -7,6 +7,7 @@
 mod acls;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
+pub mod allotment;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -44,7 +45,6 @@ mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
 mod large_responses;
-pub mod lease;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;

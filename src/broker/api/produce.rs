@@ -238,8 +238,8 @@ impl<'a> Validator<'a> {
         }
         let repeated = self.repeated(request, rights);
         // All batches of the request share this decompression limit.
-        let seat = &self.call.peer.state.seat;
-        let whole_budget = if seat.is_in_round() { CodecBudget::BRIEF } else { CodecBudget::INLINE };
+        let placement = &self.call.peer.state.placement;
+        let whole_budget = if placement.is_in_round() { CodecBudget::BRIEF } else { CodecBudget::INLINE };
         let mut inline_budget = whole_budget;
         let mut validated = Vec::with_capacity(request.partitions().count());
         for data in &request.topics {
@@ -264,7 +264,7 @@ impl<'a> Validator<'a> {
         }
         let decompressed = whole_budget.output_bytes.saturating_sub(inline_budget.output_bytes);
         if decompressed > CodecBudget::BRIEF.output_bytes || validated.iter().any(Validated::is_unfinished) {
-            seat.avoid_rounds();
+            placement.avoid_rounds();
         }
         validated
     }

@@ -8,11 +8,11 @@ use oncelog_runtime::audit::ConsumerGuard;
 use oncelog_runtime::broker::share_groups::SessionsGuard;
 use oncelog_runtime::cluster::Login;
 use oncelog_runtime::reading::log_reads::Transfer;
-use oncelog_runtime::scheduler::rounds::{Rounds, Seat};
+use oncelog_runtime::scheduler::rounds::{Placement, Rounds};
 use oncelog_wire::Api;
 use oncelog_wire::fetch_response::Payload;
 
-use super::lease::Lease;
+use super::allotment::Allotment;
 use super::presence::Presence;
 use super::throttle::Mute;
 use bytes::Bytes;
@@ -57,9 +57,9 @@ pub const MAX_REMEMBERED_ID_BYTES: usize = 256;
 pub struct ConnectionState {
     pub mute: Mute,
     pub presence: Presence,
-    pub seat: Arc<Seat>,
+    pub placement: Arc<Placement>,
     /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
-    pub lease: Mutex<Weak<Lease>>,
+    pub allotment: Mutex<Weak<Allotment>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.

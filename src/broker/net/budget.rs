@@ -1,7 +1,7 @@
 //! The memory budget that the requests of all connections share.
 
 use super::limits::NetLimits;
-use crate::api::lease::{Lease, WaitingPools};
+use crate::api::allotment::{Allotment, WaitingPools};
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -21,7 +21,7 @@ pub struct RequestBudget {
     long: BytePool,
     decoded_short: BytePool,
     decoded: BytePool,
-    /// For the requests that wait with a [`Lease`].
+    /// For the requests that wait with an [`Allotment`].
     waiting: Arc<WaitingPools>,
     logins: BytePool,
 }
@@ -44,7 +44,7 @@ pub(super) enum RequestMemory {
         /// `None` if the frame's permit is bound to its bytes.
         _frame: Option<BudgetPermit>,
     },
-    Leased(Arc<Lease>),
+    Allotted(Arc<Allotment>),
 }
 
 impl RequestBudget {
@@ -77,9 +77,18 @@ impl RequestBudget {
     }
 
     /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
-    pub(super) fn lease(&self, permits: [BudgetPermit; 2], frame_bytes: usize, decoded_bytes: usize) -> RequestMemory {
+    pub(super) fn allotment(
+        &self,
+        permits: [BudgetPermit; 2],
+        frame_bytes: usize,
+        decoded_bytes: usize,
+    ) -> RequestMemory {
         let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2);
-        RequestMemory::Leased(Arc::new(Lease::new(permits.map(|permit| permit.0), bytes, Arc::clone(&self.waiting))))
+        RequestMemory::Allotted(Arc::new(Allotment::new(
+            permits.map(|permit| permit.0),
+            bytes,
+            Arc::clone(&self.waiting),
+        )))
     }
 
     /// Returns the free bytes of the pools for short and long frames, and for decoding small and large requests.

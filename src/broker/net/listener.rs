@@ -168,10 +168,10 @@ pub async fn serve(
         match accepted {
             Ok(accepted) => {
                 pause = SHORTEST_PAUSE;
-                let seat = Arc::clone(&accepted.peer.state.seat);
+                let placement = Arc::clone(&accepted.peer.state.placement);
                 let work = serve_connection(accepted, Arc::clone(&security), Arc::clone(&net), shutdown.clone());
                 let work = Box::pin(work);
-                connections.spawn(net.service.rounds().cloned().unwrap_or_default().serve(seat, work));
+                connections.spawn(net.service.rounds().cloned().unwrap_or_default().serve(placement, work));
             }
             Err(error) => {
                 net.log.accept_failed(name.as_str(), &error);

@@ -11,7 +11,7 @@ use super::connection::Activity;
 use super::listener::{Network, stopped};
 use super::pipeline::Pipeline;
 use super::session::SaslSession;
-use crate::api::lease::is_leased;
+use crate::api::allotment::is_allotted;
 use crate::api::presence::Presence;
 use crate::api::service::{Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -112,10 +112,10 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
         let served = async {
             let (length, kind) = next?;
             if !is_light(kind.api(), length) {
-                peer.state.seat.leave_rounds().await;
+                peer.state.placement.leave_rounds().await;
             } else if pipeline.is_idle() {
                 // No earlier request is left, which might be a heavy one that has not started.
-                peer.state.seat.join_rounds();
+                peer.state.placement.join_rounds();
             }
             if let Some(session) = &session {
                 session.admit(kind.api(), length)?;
@@ -207,7 +207,7 @@ async fn read_request<R: AsyncRead + Unpin>(
     net.observer.queued(queued);
     let (frame, unbound) = match reader.tiny_frame(kind.api(), length) {
         Some(frame) => (frame, Some(memory)),
-        None if is_leased(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
+        None if is_allotted(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
         None => match reader.wide_frame(kind.api(), length) {
             Some(frame) => (memory.bind(frame), None),
             None => (memory.bind(reader.frame_in_time(kind, length, net).await?), None),
@@ -231,7 +231,7 @@ async fn read_request<R: AsyncRead + Unpin>(
         None => reader.while_connected(pool.take(size.work_bytes), Some(&request)).await?,
     };
     let memory = match unbound {
-        Some(frame) if is_leased(api) => net.budget.lease([frame, decoded], length, size.decoded_bytes),
+        Some(frame) if is_allotted(api) => net.budget.allotment([frame, decoded], length, size.decoded_bytes),
         frame => RequestMemory::Decoded { _permit: decoded, _frame: frame },
     };
     Ok(FrameAction::Dispatch { request, memory, is_long })

@@ -77,8 +77,8 @@ fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
 fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
     let (api, version, correlation_id, state, memory) = match ready.action {
         FrameAction::Dispatch { request, memory, is_long } => {
-            if let RequestMemory::Leased(lease) = &memory {
-                *peer.state.lease.lock() = Arc::downgrade(lease);
+            if let RequestMemory::Allotted(allotment) = &memory {
+                *peer.state.allotment.lock() = Arc::downgrade(allotment);
             }
             let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
             let handler = if is_long {

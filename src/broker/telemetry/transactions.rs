@@ -51,7 +51,7 @@ struct TracedTxns {
 struct TxnTrace {
     id: TransactionalId,
     span: Span,
-    /// When the end was first requested. The next request after an abandoned seal round resets it.
+    /// When the end was first requested. The next request after an abandoned seal attempt resets it.
     requested: Option<SystemTime>,
     is_abandoned: bool,
     /// How many of `events` came before that request.
@@ -137,7 +137,7 @@ impl Transactions {
                     trace.sealed.push((part, at));
                 }
             }),
-            Event::SealRoundAbandoned { number } => self.change(number, |trace| {
+            Event::SealAttemptAbandoned { number } => self.change(number, |trace| {
                 trace.is_abandoned = true;
                 trace.sealed.clear();
                 trace.event(SpanEvent::new("undone", at, Vec::new(), 0));

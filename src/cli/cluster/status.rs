@@ -66,7 +66,7 @@ impl Member {
 
     fn text(&self) -> String {
         let Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses } = self;
-        let mut parts = vec![format!("node {node_id}, oncelog {release}, at group {group}")];
+        let mut parts = vec![format!("node {node_id}, oncelog {release}, at frame {group}")];
         parts.extend((!is_leader).then(|| format!("{state}, {lag_ms} ms behind")));
         parts.push(format!("knows format {format}"));
         parts.extend(rack.iter().map(|rack| format!("rack {rack}")).chain(addresses.iter().cloned()));
@@ -172,7 +172,7 @@ impl Status {
             &self.database
         {
             members.iter().for_each(|member| row(if member.is_leader { "leader" } else { "follower" }, member.text()));
-            row("journal", format!("groups {first_group} to {last_group}, {}", size::decimal(*journal_bytes)));
+            row("journal", format!("frames {first_group} to {last_group}, {}", size::decimal(*journal_bytes)));
             row("standby", if *has_synchronous_standby { "synchronous" } else { "none is synchronous" }.to_owned());
         }
         if let Some(Stored { checkpoints_unix_ms: times, before_deletions_unix_ms, live_bytes, stored_bytes, .. }) =

@@ -21,7 +21,7 @@ use crate::cli::progress::Display;
 use crate::cli::size;
 
 /// After this much, a log is flushed and gets a recovery point.
-const CHECKPOINT_BYTES: u64 = 512 << 20;
+const RECOVERY_POINT_BYTES: u64 = 512 << 20;
 /// How many producers of a partition are kept for the report.
 const NAMED_PRODUCERS: usize = 8;
 
@@ -64,7 +64,7 @@ pub(super) struct Copier<'a> {
 
 /// Why the copy of a log has stopped short of its end.
 enum Stop {
-    Checkpoint,
+    RecoveryPoint,
     /// It must begin again, for this reason.
     Outdated(&'static str),
 }
@@ -262,8 +262,8 @@ impl<'a> Copier<'a> {
                 written.map_err(|_| Failure::Final("the thread that writes has ended with a panic".to_owned()))??;
             (fetched, at) = (more?, next);
             self.show_progress(offsets.end - at);
-            if at < offsets.end && copy.unverified_bytes() >= CHECKPOINT_BYTES {
-                return Ok((copy, Some(Stop::Checkpoint)));
+            if at < offsets.end && copy.unverified_bytes() >= RECOVERY_POINT_BYTES {
+                return Ok((copy, Some(Stop::RecoveryPoint)));
             }
         }
         Ok((copy, None))

@@ -56,8 +56,8 @@ pub(super) struct Rescued {
 }
 
 impl Rescued {
-    /// Whether the rescue has the group at `at`, and more. All groups from its leader's claim on are that leader's, so one
-    /// of another writer among them belongs to a cluster that went on without the rescued groups.
+    /// Whether the rescue has the frame at `at`, and more. All frames from its leader's claim on are that leader's, so one
+    /// of another writer among them belongs to a cluster that went on without the rescued frames.
     pub(super) fn goes_beyond(&self, at: Position) -> bool {
         at.number < self.own.at.number && (at.writer == self.own.at.writer || at.number < self.own.floor.claim)
     }

@@ -7,14 +7,14 @@ use crate::backend::{Bounds, Position, SharedJournal};
 use crate::bucket::Bucket;
 use crate::checkpoint::Checkpoint;
 use crate::follower::{Claimed, Follower};
-use crate::format::{Entry, Group};
+use crate::format::{Entry, Frame};
 use crate::garbage::KEEP_ALL;
 use crate::members::{DRAFT, halted_advice};
 use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
-/// A resignation is among this many last groups, because a heartbeat or a retry may follow it.
-const LAST_GROUPS: i64 = 8;
+/// A resignation is among this many last frames, because a heartbeat or a retry may follow it.
+const LAST_FRAMES: i64 = 8;
 /// How often the journal is watched for a lease, if the answers are late.
 const WATCHES: usize = 5;
 
@@ -58,7 +58,7 @@ pub(super) fn find_cluster(setup: &Setup) -> Result<(Bucket, Option<Database>), 
 }
 
 impl Database {
-    /// The last group when the command began.
+    /// The last frame when the command began.
     pub(super) fn last(&self) -> Position {
         self.bounds.last
     }
@@ -98,7 +98,7 @@ impl Database {
         at.number < self.bounds.first.number
     }
 
-    /// Whether the journal has the group, or has trimmed it.
+    /// Whether the journal has the frame, or has trimmed it.
     pub(super) fn has_passed(&mut self, at: Position) -> Result<bool, StoreError> {
         Ok(self.has_trimmed(at) || self.contains(at)?)
     }
@@ -109,12 +109,12 @@ impl Database {
         if last == self.bounds.first {
             return Ok(true);
         }
-        // A group is in the table of its predecessor's lap, which is its own or the one before.
+        // A frame is in the table of its predecessor's lap, which is its own or the one before.
         for lap in (0.max(last.lap - 1)..=last.lap).rev() {
-            let after = Position { number: last.number - LAST_GROUPS, lap, ..last };
+            let after = Position { number: last.number - LAST_FRAMES, lap, ..last };
             for row in self.journal.read(after)?.iter().filter(|row| row.at.writer == last.writer) {
-                match Group::decode(row, self.known_format) {
-                    Ok(group) if group.entries.contains(&Entry::Resign) => return Ok(true),
+                match Frame::decode(row, self.known_format) {
+                    Ok(frame) if frame.entries.contains(&Entry::Resign) => return Ok(true),
                     // Reading the journal reports damage.
                     Err(error) if !matches!(error, StoreError::Damaged(_)) => return Err(error),
                     Ok(_) | Err(_) => {}
@@ -149,9 +149,9 @@ impl Database {
 
     fn read_to_end(&mut self, follower: &mut Follower, progress: &dyn Fn(Progress<'_>)) -> Result<(), StoreError> {
         while follower.last_read().number < self.bounds.last.number {
-            progress(Progress::Stage(&format!("reading the journal: group {}", follower.last_read().number)));
+            progress(Progress::Stage(&format!("reading the journal: frame {}", follower.last_read().number)));
             match follower.poll() {
-                Ok(polled) if polled.groups > 0 => {}
+                Ok(polled) if polled.frames > 0 => {}
                 Ok(_) => return self.check_successor(follower.last_read()).and(refused("the journal has changed")),
                 Err(error @ StoreError::Busy(_)) => return self.check_successor(follower.last_read()).and(Err(error)),
                 Err(error) => return Err(error),
@@ -165,15 +165,15 @@ impl Database {
     fn check_successor(&mut self, at: Position) -> Result<(), StoreError> {
         let next = self.journal.read(at)?.into_iter().next().filter(|row| row.at.number == at.number + 1);
         let predecessor =
-            next.map(|row| Group::decode(&row, self.known_format)).transpose()?.map(|group| group.predecessor);
+            next.map(|row| Frame::decode(&row, self.known_format)).transpose()?.map(|frame| frame.predecessor);
         if predecessor == Some(at.writer) || at.number >= self.bounds.last.number || self.has_grown()? {
             return Ok(());
         }
-        Err(StoreError::Damaged(format!("no group of the database's journal continues group {}", at.number)))
+        Err(StoreError::Damaged(format!("no frame of the database's journal continues frame {}", at.number)))
     }
 }
 
-/// Leads for one checkpoint, which moves the groups after the newest one to the bucket. Returns its position.
+/// Leads for one checkpoint, which moves the frames after the newest one to the bucket. Returns its position.
 pub(super) fn checkpoint_journal(
     mut follower: Box<Follower>,
     progress: &dyn Fn(Progress<'_>),

@@ -260,7 +260,7 @@ impl Planner<'_> {
         Ok(losses::between(&self.chosen.segments, &segments))
     }
 
-    /// Returns the time of the last sign, if that shows a group which the state at `latest` lacks.
+    /// Returns the time of the last sign, if that shows a frame which the state at `latest` lacks.
     fn led_beyond(&mut self, latest: Position) -> Result<Option<i64>, StoreError> {
         let Some(sign) = self.survey.sign else { return Ok(None) };
         let is_lost = match &mut self.survey.database {

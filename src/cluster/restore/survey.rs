@@ -14,7 +14,7 @@ pub(super) struct Survey {
     /// `None` if it is empty, or plays no part.
     pub(super) database: Option<Database>,
     pub(super) choice: Choice,
-    /// Whether the database has the newest checkpoint, and so the groups that follow it.
+    /// Whether the database has the newest checkpoint, and so the frames that follow it.
     pub(super) is_continued: bool,
     /// Whether `leave` has written the newest checkpoint. A restore writes a newer one, so this holds only once.
     pub(super) has_left: bool,

@@ -1,5 +1,5 @@
-//! The coordinator's part of dead letters: it knows which are owed, and stores each shipment before and after its append
-//! (G-709). The courier (`runtime/courier`) reads the records and writes the batches.
+//! The coordinator's part of dead letters: it knows which are owed, and stores each pending batch before and after its append
+//! (G-709). The dead-letter writer (`runtime/dead-letter writer`) reads the records and writes the batches.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::catalog::Catalog;
 use crate::group::share::letters::{LetterConfig, NoTopic, Origin};
-use crate::group::share::{DeadRun, Fate, Shipment, Window};
+use crate::group::share::{DeadRun, Fate, PendingBatch, Window};
 use crate::{Producer, Refusal};
 
 const MAX_RUNS: usize = 32;
@@ -22,18 +22,18 @@ pub struct Owed {
     pub config: Option<LetterConfig>,
     pub catalog: Arc<Catalog>,
     /// It must be sent again before `runs`, which include its own.
-    pub shipment: Option<Shipment>,
+    pub pending_batch: Option<PendingBatch>,
     pub runs: Vec<DeadRun>,
 }
 
-/// What the courier reports about a window.
+/// What the dead-letter writer reports about a window.
 #[derive(Debug, Clone)]
 pub enum LetterReport {
     /// The batch may be appended once this is on disk.
-    Shipping(Shipment),
+    Shipping(PendingBatch),
     /// The batch of this producer is on disk.
     Arrived(Producer),
-    /// The partition will never take the batch of this producer, so its letters need a new shipment.
+    /// The partition will never take the batch of this producer, so its letters need a new pending batch.
     Refused(Producer),
     Undeliverable(Vec<DeadRun>, NoTopic),
 }
@@ -72,14 +72,14 @@ impl CoordinatorState {
                 origin: Origin { group: key.0.clone(), topic: topic.name.clone(), topic_id: topic.id, partition },
                 config: self.group_configs(&key.0).dead_letters(),
                 catalog: Arc::clone(self.catalog()),
-                shipment: window.shipment().cloned(),
+                pending_batch: window.pending_batch().cloned(),
                 runs: window.dead().take(MAX_RUNS).map_while(within).collect(),
             })
         })
     }
 
     /// # Errors
-    /// `InvalidRecordState` if the window has changed since the courier saw it, as after a reset of its start offset.
+    /// `InvalidRecordState` if the window has changed since the dead-letter writer saw it, as after a reset of its start offset.
     pub fn report_letters(
         &mut self,
         key: &OffsetKey,
@@ -87,16 +87,16 @@ impl CoordinatorState {
         turn: &mut ShareTurn<'_>,
     ) -> Result<(), Refusal> {
         let mut window = self.windows.get(key).ok_or(Refusal::InvalidRecordState)?.clone();
-        match (report, window.shipment().cloned()) {
-            (LetterReport::Shipping(shipment), None) if window.has_dead(&shipment.runs) => {
-                window.set_shipment(Some(shipment.clone()));
+        match (report, window.pending_batch().cloned()) {
+            (LetterReport::Shipping(pending_batch), None) if window.has_dead(&pending_batch.runs) => {
+                window.set_pending_batch(Some(pending_batch.clone()));
             }
-            (LetterReport::Arrived(producer), Some(shipment)) if shipment.producer == *producer => {
-                window.set_shipment(None);
-                bury(key, &mut window, Buried { runs: shipment.runs, dropped: None }, turn);
+            (LetterReport::Arrived(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
+                window.set_pending_batch(None);
+                bury(key, &mut window, Buried { runs: pending_batch.runs, dropped: None }, turn);
             }
-            (LetterReport::Refused(producer), Some(shipment)) if shipment.producer == *producer => {
-                window.set_shipment(None);
+            (LetterReport::Refused(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
+                window.set_pending_batch(None);
             }
             (LetterReport::Undeliverable(runs, why), None) if window.has_dead(runs) => {
                 bury(key, &mut window, Buried { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
@@ -109,7 +109,10 @@ impl CoordinatorState {
 
     /// Drops what a group without a dead-letter topic has given up, in the step that gave it up.
     pub(super) fn drop_unaddressed(&self, key: &OffsetKey, window: &mut Window, turn: &mut ShareTurn<'_>) {
-        if window.owes_letters() && window.shipment().is_none() && self.group_configs(&key.0).dead_letters().is_none() {
+        if window.owes_letters()
+            && window.pending_batch().is_none()
+            && self.group_configs(&key.0).dead_letters().is_none()
+        {
             let runs = window.dead().collect();
             bury(key, window, Buried { runs, dropped: Some(NoTopic::NotNamed) }, turn);
         }

@@ -308,7 +308,7 @@ impl CoordinatorState {
     /// id, or `None` if there is no marker to write.
     ///
     /// # Errors
-    /// `InvalidTxnState` if that transaction is no longer open, which voids its seal round.
+    /// `InvalidTxnState` if that transaction is no longer open, which voids its seal attempt.
     pub fn decide(
         &mut self,
         id: &TransactionalId,

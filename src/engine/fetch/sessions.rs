@@ -1,6 +1,6 @@
 //! The cache of fetch sessions: ids, epochs and eviction (F-702 to F-713).
 //!
-//! A request leases its session and releases it with the response. Evicting a session is always safe, because its
+//! A request loans its session and releases it with the response. Evicting a session is always safe, because its
 //! client then gets an error and sends a full request.
 
 use super::session::SessionPartitions;
@@ -28,12 +28,12 @@ pub enum FetchKind {
     Sessionless,
     /// The request lists all of its partitions and asks for a new session.
     Full,
-    Incremental(SessionLease),
+    Incremental(SessionLoan),
 }
 
 /// A session that a request is using.
 #[derive(Debug, PartialEq, Eq)]
-pub struct SessionLease {
+pub struct SessionLoan {
     pub id: i32,
     pub session: SessionPartitions,
     number: u64,
@@ -45,8 +45,8 @@ pub struct FetchSessionCache {
     sessions: SortedMap<i32, CachedSession>,
     /// The memory of all sessions.
     bytes: usize,
-    /// The number of the latest lease.
-    leases: u64,
+    /// The number of the latest loan.
+    loans: u64,
     evicted: u64,
 }
 
@@ -67,8 +67,8 @@ struct CachedSession {
 #[derive(Debug)]
 enum SessionSlot {
     Idle(SessionPartitions),
-    /// A request holds the lease with this number.
-    Leased(u64),
+    /// A request holds the loan with this number.
+    Lent(u64),
 }
 
 impl FetchSessionCache {
@@ -81,26 +81,26 @@ impl FetchSessionCache {
     }
 
     /// Validates a request's session id and epoch (F-702). A full or sessionless request closes the session that it
-    /// names. A session that another request has leased gives `InvalidFetchSessionEpoch`.
+    /// names. A session that another request has lent gives `InvalidFetchSessionEpoch`.
     pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<FetchKind, Refusal> {
         if matches!(epoch, -1 | 0) {
             self.close(id);
             return Ok(if epoch == 0 { FetchKind::Full } else { FetchKind::Sessionless });
         }
         let cached = self.sessions.get_mut(&id).ok_or(Refusal::FetchSessionIdNotFound)?;
-        let number = self.leases.saturating_add(1);
+        let number = self.loans.saturating_add(1);
         if cached.epoch != epoch {
             return Err(Refusal::InvalidFetchSessionEpoch);
         }
-        match std::mem::replace(&mut cached.slot, SessionSlot::Leased(number)) {
+        match std::mem::replace(&mut cached.slot, SessionSlot::Lent(number)) {
             SessionSlot::Idle(session) => {
-                self.leases = number;
+                self.loans = number;
                 cached.epoch = epoch.checked_add(1).unwrap_or(1);
                 cached.used_ms = now_ms;
-                Ok(FetchKind::Incremental(SessionLease { id, session, number }))
+                Ok(FetchKind::Incremental(SessionLoan { id, session, number }))
             }
-            leased @ SessionSlot::Leased(_) => {
-                cached.slot = leased;
+            lent @ SessionSlot::Lent(_) => {
+                cached.slot = lent;
                 Err(Refusal::InvalidFetchSessionEpoch)
             }
         }
@@ -131,11 +131,11 @@ impl FetchSessionCache {
         id
     }
 
-    /// Ends a lease and returns the session id for the response. That is 0 if the session has no partition left
+    /// Ends a loan and returns the session id for the response. That is 0 if the session has no partition left
     /// (F-710), was evicted meanwhile, or no longer fits.
-    pub fn release(&mut self, lease: SessionLease, now_ms: i64) -> i32 {
-        let SessionLease { id, session, number } = lease;
-        let Some(cached) = self.sessions.get_mut(&id).filter(|cached| cached.is_leased_as(number)) else { return 0 };
+    pub fn release(&mut self, loan: SessionLoan, now_ms: i64) -> i32 {
+        let SessionLoan { id, session, number } = loan;
+        let Some(cached) = self.sessions.get_mut(&id).filter(|cached| cached.is_lent_as(number)) else { return 0 };
         let (partitions, bytes) = (session.len(), session.bytes());
         // The session's old size must not count against its new one, and it must not evict itself.
         self.bytes = self.bytes.saturating_sub(std::mem::take(&mut cached.bytes));
@@ -150,10 +150,10 @@ impl FetchSessionCache {
         id
     }
 
-    /// Closes a leased session whose client has disconnected. The client will start again with a full request.
-    pub fn abandon(&mut self, lease: &SessionLease) {
-        if self.sessions.get(&lease.id).is_some_and(|cached| cached.is_leased_as(lease.number)) {
-            self.close(lease.id);
+    /// Closes a lent session whose client has disconnected. The client will start again with a full request.
+    pub fn abandon(&mut self, loan: &SessionLoan) {
+        if self.sessions.get(&loan.id).is_some_and(|cached| cached.is_lent_as(loan.number)) {
+            self.close(loan.id);
         }
     }
 
@@ -206,8 +206,8 @@ impl FetchSessionCache {
 }
 
 impl CachedSession {
-    fn is_leased_as(&self, number: u64) -> bool {
-        matches!(self.slot, SessionSlot::Leased(leased) if leased == number)
+    fn is_lent_as(&self, number: u64) -> bool {
+        matches!(self.slot, SessionSlot::Lent(lent) if lent == number)
     }
 }
 

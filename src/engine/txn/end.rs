@@ -114,7 +114,7 @@ pub struct EndStep {
 /// (T-257).
 ///
 /// # Errors
-/// `InvalidTxnState` if that transaction is no longer open. A stale seal round must not end a later transaction.
+/// `InvalidTxnState` if that transaction is no longer open. A stale seal attempt must not end a later transaction.
 pub fn end(txn: &Txn, number: u64, resolution: Resolution, fresh: i64, now: Now) -> Result<EndStep, Refusal> {
     let Resolution { outcome, cause, protocol } = resolution;
     let was = txn.ongoing().filter(|ongoing| ongoing.number == number).ok_or(Refusal::InvalidTxnState)?.clone();

@@ -13,7 +13,7 @@ use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::Scrub;
 use oncelog_store::log::repair::repair_advice;
-use oncelog_store::scrub_checkpoint::ScrubCheckpoint;
+use oncelog_store::scrub_position::ScrubPosition;
 
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::owners::partition::published::Availability;
@@ -29,7 +29,7 @@ const MIN_STEP_BYTES: u64 = 64 << 10;
 /// After startup the disk is left to recovery and to consumers that catch up.
 const START_DELAY_MS: i64 = 600_000;
 
-const CHECKPOINT_INTERVAL_MS: i64 = 60_000;
+const SAVE_INTERVAL_MS: i64 = 60_000;
 
 /// A partition that cannot be opened or read for now gets this many attempts in a pass, with a pause after each.
 const ATTEMPTS: u32 = 100;
@@ -41,14 +41,14 @@ pub struct Scrubber {
     router: Arc<Router>,
     clock: Clock,
     sleeper: Sleeper,
-    checkpoint: ScrubCheckpoint,
+    position: ScrubPosition,
     stored_mono_ms: i64,
 }
 
 impl Scrubber {
     pub fn new(settings: Storage, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
-        let (clock, checkpoint) = (sleeper.clock(), ScrubCheckpoint::default());
-        Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, checkpoint }
+        let (clock, position) = (sleeper.clock(), ScrubPosition::default());
+        Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, position }
     }
 
     /// Runs until it receives `Stop`.
@@ -57,16 +57,16 @@ impl Scrubber {
             return;
         }
         lower_priority("the scrub");
-        match ScrubCheckpoint::read(&*self.disk) {
-            Ok(stored) => self.checkpoint = stored.unwrap_or_default(),
+        match ScrubPosition::read(&*self.disk) {
+            Ok(stored) => self.position = stored.unwrap_or_default(),
             Err(error) => tracing::warn!(%error, "the scrub begins a new pass"),
         }
         if self.disk.is_replicated() {
             // The file is lost with the cache. A fixed schedule keeps each take-over from downloading the whole bucket.
             let now_ms = self.clock.now().wall_ms;
-            self.checkpoint.began_wall_ms = Some(now_ms - now_ms.rem_euclid(self.settings.scrub_interval_ms));
+            self.position.began_wall_ms = Some(now_ms - now_ms.rem_euclid(self.settings.scrub_interval_ms));
         }
-        self.router.metrics().set_scrub_finished(self.checkpoint.finished_wall_ms);
+        self.router.metrics().set_scrub_finished(self.position.finished_wall_ms);
         let Err(Stopped) = self.run_passes();
     }
 
@@ -76,12 +76,12 @@ impl Scrubber {
         self.hand_over_findings();
         self.sleeper.sleep_until(first_mono_ms)?;
         loop {
-            if self.checkpoint.next.is_none() {
+            if self.position.next.is_none() {
                 let now = self.clock.now();
                 let passed_ms =
-                    self.checkpoint.began_wall_ms.map_or(interval_ms, |began| now.wall_ms.saturating_sub(began));
+                    self.position.began_wall_ms.map_or(interval_ms, |began| now.wall_ms.saturating_sub(began));
                 self.sleeper.sleep_until(now.mono_ms.saturating_add(interval_ms - passed_ms.clamp(0, interval_ms)))?;
-                self.checkpoint.began_wall_ms = Some(self.clock.now().wall_ms);
+                self.position.began_wall_ms = Some(self.clock.now().wall_ms);
             }
             self.finish_pass()?;
         }
@@ -89,7 +89,7 @@ impl Scrubber {
 
     /// Earlier releases kept what they found in the scrub's own file.
     fn hand_over_findings(&mut self) {
-        let findings = std::mem::take(&mut self.checkpoint.damaged);
+        let findings = std::mem::take(&mut self.position.damaged);
         if findings.is_empty() {
             return;
         }
@@ -103,14 +103,14 @@ impl Scrubber {
     }
 
     fn finish_pass(&mut self) -> Result<(), Stopped> {
-        let (first, offset) = self.checkpoint.next.unwrap_or((PartitionId(0), 0));
+        let (first, offset) = self.position.next.unwrap_or((PartitionId(0), 0));
         let parts: Vec<_> = self.router.partitions.all().into_iter().map(|(part, _)| part).collect();
         for part in parts.into_iter().filter(|part| *part >= first) {
             self.scrub_partition(part, if part == first { offset } else { 0 })?;
         }
-        (self.checkpoint.next, self.checkpoint.finished_wall_ms) = (None, Some(self.clock.now().wall_ms));
+        (self.position.next, self.position.finished_wall_ms) = (None, Some(self.clock.now().wall_ms));
         self.store();
-        self.router.metrics().set_scrub_finished(self.checkpoint.finished_wall_ms);
+        self.router.metrics().set_scrub_finished(self.position.finished_wall_ms);
         tracing::info!(
             damaged_partitions = self.router.partitions.damages().count(),
             "the scrub has read all partitions"
@@ -191,8 +191,8 @@ impl Scrubber {
                 Err(error) => return Ok(Err(error)),
             };
             self.router.metrics().scrubbed(bytes);
-            self.checkpoint.next = Some((part, *from));
-            if self.clock.now().mono_ms.saturating_sub(self.stored_mono_ms) >= CHECKPOINT_INTERVAL_MS {
+            self.position.next = Some((part, *from));
+            if self.clock.now().mono_ms.saturating_sub(self.stored_mono_ms) >= SAVE_INTERVAL_MS {
                 self.store();
             }
             self.sleeper.pause(Some(pause_after(bytes, self.settings.scrub_bytes_per_second)))?;
@@ -201,7 +201,7 @@ impl Scrubber {
 
     fn store(&mut self) {
         self.stored_mono_ms = self.clock.now().mono_ms;
-        if let Err(error) = self.checkpoint.write(&*self.disk) {
+        if let Err(error) = self.position.write(&*self.disk) {
             tracing::warn!(%error, "the scrub cannot store its position, and will begin again after a restart");
         }
     }

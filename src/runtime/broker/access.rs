@@ -52,7 +52,7 @@ impl Broker {
         let reply = self.request(Command::ChangeAccess(change).by(Some(by))).await;
         let reply = reply
             .map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })?;
-        if Box::pin(self.settle_rules()).await { Ok(reply) } else { Err(Refusal::RequestTimedOut) }
+        if Box::pin(self.await_rules_in_force()).await { Ok(reply) } else { Err(Refusal::RequestTimedOut) }
     }
 }
 

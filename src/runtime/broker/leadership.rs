@@ -9,21 +9,21 @@ impl Broker {
         self.reader.confirm_lead().await
     }
 
-    /// In cluster mode, waits until all answered changes of ACLs and credentials are settled. Returns false if the broker
+    /// In cluster mode, waits until all answered changes of ACLs and credentials are in force. Returns false if the broker
     /// is stopping.
-    pub async fn settle_rules(&self) -> bool {
+    pub async fn await_rules_in_force(&self) -> bool {
         // Startup answers nobody, and must not wait for the lease of a leader that has died.
         let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
         let Some(leadership) = self.leadership().filter(has_served) else { return true };
-        let group = leadership.writer.rules_group();
-        // Followers apply a group when the next one shows that it is confirmed.
-        if leadership.has_settled(group) || !self.confirm_lead().await {
-            return leadership.has_settled(group);
+        let frame = leadership.writer.rules_frame();
+        // Followers apply a frame when the next one shows that it is confirmed.
+        if leadership.are_rules_in_force(frame) || !self.confirm_lead().await {
+            return leadership.are_rules_in_force(frame);
         }
-        let settled = leadership.settling.wait_for(group);
+        let in_force = leadership.applied_rules.wait_for(frame);
         leadership.refresh_members();
         tokio::select! {
-            () = settled => true,
+            () = in_force => true,
             () = self.reader.stopping() => false,
         }
     }

@@ -43,10 +43,10 @@ pub struct Candidate {
     obstacle: Option<Obstacle>,
 }
 
-/// Once the `last` group is read, the member is up to date until this time. With a row, that is its lease.
+/// Once the `last` frame is read, the member is up to date until this time. With a row, that is its lease.
 struct Renewal {
     last: i64,
-    /// When that group was found to be unread, if it was.
+    /// When that frame was found to be unread, if it was.
     behind_since_mono_ms: Option<i64>,
     end_mono_ms: i64,
     has_row: bool,
@@ -156,15 +156,15 @@ impl Candidate {
             return Ok(None);
         }
         let polled = self.follower.poll()?;
-        if polled.groups > 0 {
-            self.note_group();
+        if polled.frames > 0 {
+            self.note_frame();
         }
         self.openings.extend(self.logs.step(&mut self.follower, now)?);
         // The leader waits for the announcement that follows new rules.
         let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
         let lead = if self.follower.is_vacant() { Lead::Vacant } else { Lead::Other(self.follower.last_read().writer) };
         let has_news = self.membership.set_lead(lead) | has_new_rules | self.renew();
-        if has_news || polled.groups == 0 && self.is_due(now) || now.mono_ms >= self.announce_mono_ms {
+        if has_news || polled.frames == 0 && self.is_due(now) || now.mono_ms >= self.announce_mono_ms {
             self.announce(now)?;
             if matches!(self.obstacle, Some(Obstacle::Halted(_))) {
                 self.announce_mono_ms = now.mono_ms;
@@ -172,15 +172,15 @@ impl Candidate {
             }
         }
         Ok(match polled {
-            polled if polled.groups == 0 && self.is_due(now) => None,
-            polled if polled.groups > 1 || self.follower.is_vacant() && polled.groups > 0 => Some(0),
+            polled if polled.frames == 0 && self.is_due(now) => None,
+            polled if polled.frames > 1 || self.follower.is_vacant() && polled.frames > 0 => Some(0),
             polled if polled.entries > 0 => Some(BUSY_POLL_MS),
             _ if self.logs.has_logs() => Some(READERS_POLL_MS),
             _ => Some(IDLE_POLL_MS),
         })
     }
 
-    fn note_group(&mut self) {
+    fn note_frame(&mut self) {
         self.claim_mono_ms = self.follower.mirror().now().mono_ms + self.lease_ms;
         let is_behind = self.lag_ms() > self.lease_ms;
         self.activity = if is_behind { Activity::Reading } else { Activity::Following };
@@ -243,7 +243,7 @@ impl Candidate {
         self.metrics.set_follower_lag(self.lag_ms());
         let roster = self.follower.announce(self.condition())?;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
-        // An announcement precedes every claim, so the claim follows the very group that was assessed.
+        // An announcement precedes every claim, so the claim follows the very frame that was assessed.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
         self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view(), access.as_deref()));
         let (node, writer) = self.follower.mirror().member();

@@ -16,8 +16,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
+use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
-use super::settling::Settling;
 use super::{BucketAccess, Description, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
 
 /// The pause between announcements while somebody waits for the roster.
@@ -78,9 +78,9 @@ pub struct Leadership {
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     lease_alarm: LeaseAlarm,
-    /// The last group of the last rescue.
-    saved_group: AtomicI64,
-    pub(crate) settling: Settling,
+    /// The last frame of the last rescue.
+    saved_frame: AtomicI64,
+    pub(crate) applied_rules: AppliedRules,
     /// Whether the next announcement is wanted soon.
     is_roster_wanted: Mutex<bool>,
     roster_wanted: Condvar,
@@ -107,8 +107,8 @@ impl Leadership {
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             lease_alarm: LeaseAlarm::default(),
-            saved_group: AtomicI64::new(0),
-            settling: Settling::default(),
+            saved_frame: AtomicI64::new(0),
+            applied_rules: AppliedRules::default(),
             is_roster_wanted: Mutex::new(false),
             roster_wanted: Condvar::new(),
             roster_gaps,
@@ -147,7 +147,7 @@ impl Leadership {
         self.lease_alarm.log(is_cut_off.then(|| self.outage()).flatten());
     }
 
-    /// Confirms a group unless one was confirmed since `seen`, and returns the new position. Followers then see that this
+    /// Confirms a frame unless one was confirmed since `seen`, and returns the new position. Followers then see that this
     /// leader lives.
     pub fn heartbeat(&self, seen: i64) -> Result<i64, StoreError> {
         if self.writer.position() == seen {
@@ -169,7 +169,7 @@ impl Leadership {
 
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
-        self.settling.begin(&self.writer);
+        self.applied_rules.begin(&self.writer);
         let answer = self.writer.announce(Condition {
             standing: Standing::Warm,
             is_sending: self.writer.is_sending(),
@@ -180,8 +180,8 @@ impl Leadership {
         report(self.writer.mirror(), roster, &self.membership, metrics);
         if let Some(roster) = roster {
             let view = self.membership.view();
-            self.settling.check(&self.writer, &view.members);
-            self.settle_strictness(roster, &view)?;
+            self.applied_rules.check(&self.writer, &view.members);
+            self.update_strictness(roster, &view)?;
             if self.must_make_way() {
                 self.handover.notify_one();
             }
@@ -202,7 +202,7 @@ impl Leadership {
 
     /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
     /// only `cluster.relax_acls` allows.
-    fn settle_strictness(&self, roster: &Roster, view: &View) -> Result<(), StoreError> {
+    fn update_strictness(&self, roster: &Roster, view: &View) -> Result<(), StoreError> {
         let (stored, own) = (self.writer.mirror().strictness(), self.membership.settings().strictness);
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
         let least = of_members.iter().copied().fold(own, Ord::min);
@@ -249,7 +249,7 @@ impl Leadership {
     /// Blocks until the next announcement is wanted, and returns how long to pause before it.
     pub fn await_announcement(&self) -> u64 {
         let (mut is_wanted, pause) = (self.is_roster_wanted.lock(), announce_ms(self.lease_ms).unsigned_abs());
-        let is_idle = |is_wanted: &mut bool| !*is_wanted && !self.settling.is_awaited();
+        let is_idle = |is_wanted: &mut bool| !*is_wanted && !self.applied_rules.is_awaited();
         self.roster_wanted.wait_while_for(&mut is_wanted, is_idle, Duration::from_millis(pause));
         *is_wanted = false;
         if self.writer.outage().is_some() { pause } else { URGENT_MS }
@@ -261,9 +261,9 @@ impl Leadership {
         self.roster_wanted.notify_one();
     }
 
-    /// Whether every member has applied the ACLs and credentials of this group, or has lost its lease.
-    pub fn has_settled(&self, group: i64) -> bool {
-        self.settling.has_settled(group)
+    /// Whether every member has applied the ACLs and credentials of this frame, or has lost its lease.
+    pub fn are_rules_in_force(&self, frame: i64) -> bool {
+        self.applied_rules.are_rules_in_force(frame)
     }
 
     /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once.
@@ -359,13 +359,13 @@ impl Leadership {
         self.skipped.lock().push(warning);
     }
 
-    /// Whether a rescue has the last confirmed group.
+    /// Whether a rescue has the last confirmed frame.
     pub(super) fn is_saved(&self) -> bool {
-        self.saved_group.load(Ordering::Relaxed) >= self.writer.position()
+        self.saved_frame.load(Ordering::Relaxed) >= self.writer.position()
     }
 
-    pub(super) fn note_saved(&self, group: i64) {
-        self.saved_group.store(group, Ordering::Relaxed);
+    pub(super) fn note_saved(&self, frame: i64) {
+        self.saved_frame.store(frame, Ordering::Relaxed);
     }
 
     /// Why the broker cannot serve, if it cannot.

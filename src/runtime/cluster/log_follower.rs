@@ -1,4 +1,4 @@
-//! Keeps the logs that consumers read on a follower up to date with the groups that it has applied.
+//! Keeps the logs that consumers read on a follower up to date with the frames that it has applied.
 //!
 //! A log is opened on a [`View`] as after a crash, and then takes in what its last segment gains. When its segments change,
 //! it is opened again beside the old one, which serves until then. Opening can wait for the bucket, so it is a job of its
@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::{Currency, Follower, Mirror, VIEW_SETTINGS, View};
+use oncelog_cluster::{Follower, Freshness, Mirror, VIEW_SETTINGS, View};
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::Incarnations;
@@ -125,7 +125,7 @@ impl OpenLog {
     fn is_stale(&mut self, now: Now) -> bool {
         let (viewed, written) = self.view.lengths();
         let reached = if self.is_behind { 0 } else { viewed };
-        let due = if self.view.currency() == Currency::Outdated { u64::MAX } else { written };
+        let due = if self.view.freshness() == Freshness::Outdated { u64::MAX } else { written };
         let owed = self.owed.filter(|(length, _)| reached < *length);
         self.owed = owed.or((reached < due).then_some((due, now.mono_ms)));
         self.owed.is_some_and(|(_, since_mono_ms)| now.mono_ms - since_mono_ms > STALE_MS)
@@ -141,7 +141,7 @@ impl OpenLog {
 
     fn is_due(&self) -> bool {
         let followed_bytes = self.log.unverified_bytes().saturating_sub(self.scanned_bytes);
-        self.view.currency() == Currency::Outdated || followed_bytes > self.view.max_followed_bytes()
+        self.view.freshness() == Freshness::Outdated || followed_bytes > self.view.max_followed_bytes()
     }
 }
 
@@ -149,7 +149,7 @@ impl Followed {
     /// Returns false if the log must not be read any more.
     fn follow(&mut self, row: Option<&PartitionRow>, now: Now) -> bool {
         let Some((open, row)) = self.open.as_mut().zip(row) else { return self.open.is_none() };
-        if open.view.currency() == Currency::Void {
+        if open.view.freshness() == Freshness::Void {
             return false;
         }
         match open.follow() {
@@ -265,7 +265,7 @@ impl LogFollower {
         followed.rests_until_mono_ms = Some(now.mono_ms + pause_ms.max(MAX_PAUSE_MS.min(PAUSE_FACTOR * took_ms)));
         let Some((open, row)) = caught_up.ok().zip(self.rows.get(&part)) else { return };
         // A consumer must never see the end move back.
-        if open.view.currency() == Currency::Void || open.log.next_offset() < shared.published().high_watermark {
+        if open.view.freshness() == Freshness::Void || open.log.next_offset() < shared.published().high_watermark {
             return;
         }
         // A reader takes the files before the view, so other files need another `SharedPartition`.

@@ -2,7 +2,7 @@
 //!
 //! A follower logs clients in with its own copy of the credentials, but only while it holds a *lease*. The lease runs from
 //! a moment at which its row was renewed, once it has read all that the journal had after that. So a member that has not
-//! applied a change is harmless a lease later, and the leader can answer the change then (`settling.rs`).
+//! applied a change is harmless a lease later, and the leader can answer the change then (`applied_rules.rs`).
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -43,7 +43,7 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
         let (began, appended) = (self.clock.exact(), self.inner.append(after, row));
         match appended {
-            Ok(true) => self.metrics.group_confirmed(row.body.len(), self.clock.exact().saturating_sub(began)),
+            Ok(true) => self.metrics.frame_confirmed(row.body.len(), self.clock.exact().saturating_sub(began)),
             Ok(false) | Err(_) => self.metrics.append_failed(),
         }
         appended

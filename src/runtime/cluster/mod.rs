@@ -10,6 +10,7 @@
 //! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
 //! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
 
+mod applied_rules;
 mod bucket_watch;
 mod candidate;
 mod checkpointer;
@@ -20,7 +21,6 @@ mod log_follower;
 mod membership;
 mod metered;
 mod rescuer;
-mod settling;
 mod signing;
 mod warming;
 
@@ -123,7 +123,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         cache_bytes: counts.cache_bytes,
         cache_misses: counts.misses,
         lost_pieces: counts.lost_pieces,
-        resent_groups: counts.resent_groups,
+        resent_frames: counts.resent_frames,
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
         sign_wall_ms: counts.sign_wall_ms,
         rescue_wall_ms: counts.rescue_wall_ms,

@@ -23,7 +23,7 @@ impl Warming {
 
     /// Returns the pause before the next step. A failure of the cache also shows in the follower's next poll.
     pub fn step(&mut self) -> u64 {
-        // The journal's newer groups decide what a log needs.
+        // The journal's newer frames decide what a log needs.
         if !self.membership.is_warm() && !self.membership.is_current() {
             return CATCH_UP_MS;
         }

@@ -1,7 +1,7 @@
-//! The courier writes the dead letters of all share groups, one batch at a time (G-709).
+//! The dead-letter writer writes the dead letters of all share groups, one batch at a time (G-709).
 //!
 //! It keeps nothing that a crash could lose: `engine/group/share/window/dead.rs` explains why a batch can be repeated.
-//! Its requests go through a [`Post`], so the simulator runs this same code.
+//! Its requests go through a [`BrokerCalls`], so the simulator runs this same code.
 
 pub mod task;
 
@@ -12,7 +12,7 @@ use oncelog_engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
 use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
 use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::group::share::letters::{ENABLE_CONFIG, Envelope, NoTopic, Packing};
-use oncelog_engine::group::share::{DeadRun, Shipment};
+use oncelog_engine::group::share::{DeadRun, PendingBatch};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::LAST_EPOCH;
@@ -21,9 +21,9 @@ use oncelog_engine::{PartitionId, Producer, Refusal};
 use crate::broker::{Batch, expect_reply};
 use crate::messages::{Command, Reply, ShareCommand, ShareReply};
 
-/// What the courier needs of a broker.
+/// What the dead-letter writer needs of a broker.
 #[expect(async_fn_in_trait, reason = "the simulator's futures are not Send")]
-pub trait Post {
+pub trait BrokerCalls {
     async fn request(&self, command: Command) -> Result<Reply, Refusal>;
 
     /// Completes the batch with the records of this partition.
@@ -37,19 +37,19 @@ pub trait Post {
     fn wall_ms(&self) -> i64;
 }
 
-pub struct Courier<P> {
-    post: P,
+pub struct DeadLetterWriter<P> {
+    calls: P,
     prefix: String,
     creates_topics: bool,
     levels: BrokerLevels,
     max_batch_bytes: usize,
-    /// The producer of the next shipment. Each shipment has an epoch of its own, so no sequence must be remembered.
+    /// The producer of the next pending batch. Each pending batch has an epoch of its own, so no sequence must be remembered.
     next_producer: Option<Producer>,
 }
 
 /// What one visit to every window has achieved.
 #[derive(Debug, Default)]
-pub struct Round {
+pub struct Pass {
     pub has_advanced: bool,
     /// The last window whose letters must be tried again.
     pub failure: Option<(OffsetKey, Refusal)>,
@@ -60,10 +60,10 @@ fn max_batch_bytes(config: &Config) -> usize {
     (config.memory.answer_bytes / 8).clamp(2 << 20, 32 << 20)
 }
 
-impl<P: Post> Courier<P> {
-    pub fn new(post: P, config: &Config) -> Self {
+impl<P: BrokerCalls> DeadLetterWriter<P> {
+    pub fn new(calls: P, config: &Config) -> Self {
         Self {
-            post,
+            calls,
             prefix: config.groups.dead_letter_prefix.clone(),
             creates_topics: config.groups.dead_letter_auto_create,
             levels: config.broker_levels(),
@@ -73,23 +73,23 @@ impl<P: Post> Courier<P> {
     }
 
     /// Waits until letters are owed, and sends one batch of each window. A window that fails does not hold up the others.
-    pub async fn round(&mut self) -> Result<Round, Refusal> {
+    pub async fn pass(&mut self) -> Result<Pass, Refusal> {
         self.ask(ShareCommand::AwaitLetters).await?;
-        let (mut round, mut after) = (Round::default(), None);
+        let (mut pass, mut after) = (Pass::default(), None);
         loop {
             let reply = expect_reply!(Reply::Share, self.ask(ShareCommand::NextLetters(after)).await?)?;
-            let Some(owed) = expect_reply!(ShareReply::Owed, *reply)? else { return Ok(round) };
+            let Some(owed) = expect_reply!(ShareReply::Owed, *reply)? else { return Ok(pass) };
             match self.deliver(&owed).await {
-                Ok(()) => round.has_advanced = true,
-                Err(refusal) => round.failure = Some((owed.key.clone(), refusal)),
+                Ok(()) => pass.has_advanced = true,
+                Err(refusal) => pass.failure = Some((owed.key.clone(), refusal)),
             }
             after = Some(owed.key);
         }
     }
 
     async fn deliver(&mut self, owed: &Owed) -> Result<(), Refusal> {
-        if let Some(shipment) = &owed.shipment {
-            return self.repeat(owed, shipment).await;
+        if let Some(pending_batch) = &owed.pending_batch {
+            return self.repeat(owed, pending_batch).await;
         }
         let found = owed.config.as_ref().ok_or(NoTopic::NotNamed).and_then(|it| it.topic(&owed.catalog, &self.prefix));
         let topic = match found {
@@ -101,24 +101,26 @@ impl<P: Post> Courier<P> {
         let to = index.and_then(|index| topic.part(index)).ok_or(Refusal::UnknownTopicOrPartition)?;
         let settings = topic.settings.in_effect(&self.levels);
         let packed = self.pack(owed, &owed.runs, &settings).await?;
-        // A producer whose shipment is not settled must write nothing else, or its batch would no longer count as a duplicate.
+        // A producer whose pending batch is not settled must write nothing else, or its batch would no longer count as a duplicate.
         let producer = match self.next_producer.take() {
             Some(producer) => producer,
             None => self.new_producer().await?,
         };
-        let shipment = Shipment { to, producer, runs: packed.runs.clone() };
-        self.report(owed, LetterReport::Shipping(shipment.clone())).await?;
-        self.send(owed, &shipment, packed, &settings).await?;
+        let pending_batch = PendingBatch { to, producer, runs: packed.runs.clone() };
+        self.report(owed, LetterReport::Shipping(pending_batch.clone())).await?;
+        self.send(owed, &pending_batch, packed, &settings).await?;
         self.next_producer = (producer.epoch < LAST_EPOCH).then(|| Producer { epoch: producer.epoch + 1, ..producer });
         Ok(())
     }
 
-    async fn repeat(&self, owed: &Owed, shipment: &Shipment) -> Result<(), Refusal> {
-        let target = owed.catalog.part(shipment.to).filter(|_| !is_in(Bug::ShipmentNotRepeated));
-        let Some((topic, _)) = target else { return self.report(owed, LetterReport::Refused(shipment.producer)).await };
+    async fn repeat(&self, owed: &Owed, pending_batch: &PendingBatch) -> Result<(), Refusal> {
+        let target = owed.catalog.part(pending_batch.to).filter(|_| !is_in(Bug::PendingBatchNotRepeated));
+        let Some((topic, _)) = target else {
+            return self.report(owed, LetterReport::Refused(pending_batch.producer)).await;
+        };
         let settings = topic.settings.in_effect(&self.levels);
-        let packed = self.pack(owed, &shipment.runs, &settings).await?;
-        self.send(owed, shipment, packed, &settings).await
+        let packed = self.pack(owed, &pending_batch.runs, &settings).await?;
+        self.send(owed, pending_batch, packed, &settings).await
     }
 
     async fn pack(&self, owed: &Owed, runs: &[DeadRun], settings: &LogSettings) -> Result<Packing, Refusal> {
@@ -126,11 +128,11 @@ impl<P: Post> Courier<P> {
         let envelope = Envelope {
             max_bytes: allowed.min(self.max_batch_bytes),
             keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
-            is_repeated: owed.shipment.is_some(),
+            is_repeated: owed.pending_batch.is_some(),
         };
         let mut packing = Packing::new(owed.origin.clone(), runs, envelope);
         if owed.config.as_ref().is_some_and(|config| config.copies) {
-            return self.post.pack(owed.key.1, packing).await;
+            return self.calls.pack(owed.key.1, packing).await;
         }
         while packing.wanted().is_some() {
             packing.add_from(None);
@@ -141,19 +143,19 @@ impl<P: Post> Courier<P> {
     async fn send(
         &self,
         owed: &Owed,
-        shipment: &Shipment,
+        pending_batch: &PendingBatch,
         packed: Packing,
         settings: &LogSettings,
     ) -> Result<(), Refusal> {
-        let Shipment { to, producer, .. } = *shipment;
-        let (wall_ms, records) = (self.post.wall_ms(), packed.letters);
+        let PendingBatch { to, producer, .. } = *pending_batch;
+        let (wall_ms, records) = (self.calls.wall_ms(), packed.letters);
         let letters =
             build::Batch { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
         let bytes = letters.encode().ok_or(Refusal::MessageTooLarge)?;
         drop(letters);
         let (header, timestamp_type) = (Header::read(&bytes).ok_or(Refusal::CorruptMessage)?, settings.timestamp_type);
         let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
-        match self.post.append(to, batch).await {
+        match self.calls.append(to, batch).await {
             Ok(()) => self.report(owed, LetterReport::Arrived(producer)).await,
             // Only a client that has used this producer id causes these. A letter may then be written twice, but is not lost.
             Err(refusal @ (Refusal::InvalidProducerEpoch | Refusal::OutOfOrderSequence)) => {
@@ -165,7 +167,7 @@ impl<P: Post> Courier<P> {
 
     async fn create(&self, owed: &Owed, name: String) -> Result<(), Refusal> {
         let configs = vec![(ENABLE_CONFIG.to_owned(), Some("true".to_owned()))];
-        match self.post.create_topic(CreateTopic { configs, ..CreateTopic::by_defaults(&name) }).await {
+        match self.calls.create_topic(CreateTopic { configs, ..CreateTopic::by_defaults(&name) }).await {
             // No later attempt could succeed either.
             Err(Refusal::InvalidTopic) => {
                 self.report(owed, LetterReport::Undeliverable(owed.runs.clone(), NoTopic::Missing(name))).await
@@ -176,7 +178,7 @@ impl<P: Post> Courier<P> {
 
     async fn new_producer(&self) -> Result<Producer, Refusal> {
         let init = Command::InitProducer { id: None, timeout_ms: 0, expected: None, client: None };
-        expect_reply!(Reply::Producer, self.post.request(init).await?)
+        expect_reply!(Reply::Producer, self.calls.request(init).await?)
     }
 
     async fn report(&self, owed: &Owed, report: LetterReport) -> Result<(), Refusal> {
@@ -184,6 +186,6 @@ impl<P: Post> Courier<P> {
     }
 
     async fn ask(&self, command: ShareCommand) -> Result<Reply, Refusal> {
-        self.post.request(Command::Share(Box::new(command))).await
+        self.calls.request(Command::Share(Box::new(command))).await
     }
 }

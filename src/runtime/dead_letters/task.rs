@@ -1,4 +1,4 @@
-//! Runs the courier on a broker.
+//! Runs the dead-letter writer on a broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,30 +11,30 @@ use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::group::share::letters::Packing;
 use oncelog_engine::{PartitionId, Refusal};
 
-use super::{Courier, Post, max_batch_bytes};
+use super::{BrokerCalls, DeadLetterWriter, max_batch_bytes};
 use crate::broker::{Batch, Broker};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::Readable;
 use crate::owners::partition::readable::whole_bounds;
 use crate::waiting::futures::blocking;
 
-/// The pause after a round in which no letter could be written.
+/// The pause after a pass in which no letter could be written.
 const RETRY: Duration = Duration::from_millis(500);
 
 /// Writes dead letters until `stop` becomes true. It takes no turn while none is owed.
 pub async fn run(broker: Arc<Broker>, config: Arc<Config>, mut stop: watch::Receiver<bool>) {
-    let post = OnBroker { broker: Arc::clone(&broker), max_batch_bytes: max_batch_bytes(&config) };
-    let mut courier = Courier::new(post, &config);
+    let calls = OnBroker { broker: Arc::clone(&broker), max_batch_bytes: max_batch_bytes(&config) };
+    let mut letter_writer = DeadLetterWriter::new(calls, &config);
     let work = async {
         loop {
             // The coordinator refuses to answer only while the broker stops.
-            let round = courier.round().await.unwrap_or_default();
-            if let Some(((group, part), refusal)) = round.failure
+            let pass = letter_writer.pass().await.unwrap_or_default();
+            if let Some(((group, part), refusal)) = pass.failure
                 && let Some(silenced) = admitted(&broker, NOT_WRITTEN)
             {
                 tracing::warn!(group = ?group.as_str(), part = part.0, %refusal, silenced, "{NOT_WRITTEN}");
             }
-            if !round.has_advanced {
+            if !pass.has_advanced {
                 tokio::time::sleep(RETRY).await;
             }
         }
@@ -59,7 +59,7 @@ struct OnBroker {
     max_batch_bytes: usize,
 }
 
-impl Post for OnBroker {
+impl BrokerCalls for OnBroker {
     async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         self.broker.request(command).await
     }

@@ -54,12 +54,12 @@ pub enum Event<'a> {
     Added { producer: Producer, addition: Addition, offsets: Box<[(PartitionId, Offset)]> },
     /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
     BatchesAppended { part: PartitionId, batches: &'a [Header] },
-    /// A seal round has started, or a request that fences the producer has joined it.
+    /// A seal attempt has started, or a request that fences the producer has joined it.
     EndRequested { number: u64, outcome: Outcome, cause: EndCause },
     /// All of the transaction's records in this partition are on disk, or the partition was deleted.
     Sealed { number: u64, part: PartitionId },
-    /// The seal round led to no decision, because the disk was full or the transaction was no longer open.
-    SealRoundAbandoned { number: u64 },
+    /// The seal attempt led to no decision, because the disk was full or the transaction was no longer open.
+    SealAttemptAbandoned { number: u64 },
     /// The decision is stored, but may not be flushed yet. `named` is empty unless the transaction is traced.
     Decided { id: &'a TransactionalId, decision: Decision, named: &'a [NamedPartition] },
     /// A partition has received the request for its marker.

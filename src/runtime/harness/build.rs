@@ -32,7 +32,7 @@ use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMe
 use crate::owners::coordinator::{Coordinator, CoordinatorSettings};
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::owners::partition::load::PartitionSource;
-use crate::owners::partition::{CHECKPOINT_BYTES, PartitionSettings};
+use crate::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES};
 use crate::recovery::PartitionRecovery;
 use crate::scheduler::partitions::Partitions;
 use oncelog_store::os_disk::OsDisk;
@@ -47,7 +47,7 @@ pub struct HarnessOptions {
     pub id_expiration_ms: i64,
     pub protocol: TxnProtocol,
     pub segment_bytes: u32,
-    pub checkpoint_bytes: u64,
+    pub recovery_point_bytes: u64,
     pub limits: SpaceLimits,
     pub portions: Portions,
     /// Those of the disk that the harness creates.
@@ -64,7 +64,7 @@ impl Default for HarnessOptions {
             id_expiration_ms: 604_800_000,
             protocol: TxnProtocol::Classic,
             segment_bytes: 1 << 20,
-            checkpoint_bytes: CHECKPOINT_BYTES,
+            recovery_point_bytes: RECOVERY_POINT_BYTES,
             limits: SpaceLimits::OFF,
             portions: Portions { rows_per_commit: 3, ..Portions::default() },
             sizes: Sizes { threads: 1, ..Sizes::REAL },
@@ -101,7 +101,7 @@ impl Harness {
             disk,
             db,
             owner: None,
-            group: None,
+            frame: None,
             settlement: None,
             written: 0,
             parts: SortedMap::new(),
@@ -130,7 +130,7 @@ impl Harness {
         self.owner = None;
         self.inbox.clear();
         self.parts.clear();
-        self.group = None;
+        self.frame = None;
         self.settlement = None;
         self.written = 0;
         if let Err(error) = self.try_start(clean) {
@@ -379,7 +379,7 @@ fn settings_with(
         incarnation: starts.current(),
         starts: starts.clone(),
         config: Arc::new(config(options)),
-        checkpoint_bytes: options.checkpoint_bytes,
+        recovery_point_bytes: options.recovery_point_bytes,
         unverified: Arc::default(),
         producers: Arc::default(),
         commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),

@@ -15,41 +15,41 @@ impl Harness {
     }
 
     /// Whether the journal's writer has work that cannot wait.
-    pub fn is_group_due(&self) -> bool {
-        self.group.is_some() || self.commits().idle_at().is_none()
+    pub fn is_frame_due(&self) -> bool {
+        self.frame.is_some() || self.commits().idle_at().is_none()
     }
 
-    /// Takes a group unless one is taken, so that later entries go into the next. Returns whether there is one now.
-    pub fn take_group(&mut self) -> bool {
-        if self.group.is_none() {
-            self.group = self.commits().next_group();
+    /// Takes a frame unless one is taken, so that later entries go into the next. Returns whether there is one now.
+    pub fn take_frame(&mut self) -> bool {
+        if self.frame.is_none() {
+            self.frame = self.commits().next_frame();
         }
-        self.group.is_some()
+        self.frame.is_some()
     }
 
-    /// Writes the group that was taken, or else the next one. A full journal is settled first.
-    pub fn write_group(&mut self) {
-        if !self.take_group() && self.commits().has_queued() {
+    /// Writes the frame that was taken, or else the next one. A full journal is settled first.
+    pub fn write_frame(&mut self) {
+        if !self.take_frame() && self.commits().has_queued() {
             self.settle();
-            assert!(self.take_group() || self.broken.is_some(), "the journal is settled and still takes no group");
+            assert!(self.take_frame() || self.broken.is_some(), "the journal is settled and still takes no frame");
         }
-        let Some(group) = self.group.take().filter(|_| self.broken.is_none()) else { return };
+        let Some(frame) = self.frame.take().filter(|_| self.broken.is_none()) else { return };
         let mut outbox = Vec::new();
-        let written = self.commits().write(&group, &mut Vec::new(), |left| outbox.extend(left));
+        let written = self.commits().write(&frame, &mut Vec::new(), |left| outbox.extend(left));
         if self.survives(written) {
-            self.record(|| format!("group {}", group.last_entry));
+            self.record(|| format!("frame {}", frame.last_entry));
             outbox.into_iter().for_each(|outgoing| self.deliver(outgoing));
         }
     }
 
     /// Writes all entries, including those without waiters.
     pub fn write_queued(&mut self) {
-        while self.broken.is_none() && (self.group.is_some() || self.commits().has_queued()) {
-            self.write_group();
+        while self.broken.is_none() && (self.frame.is_some() || self.commits().has_queued()) {
+            self.write_frame();
         }
     }
 
-    /// Takes a settlement unless one is taken, so that later groups go into the next.
+    /// Takes a settlement unless one is taken, so that later frames go into the next.
     pub fn take_settlement(&mut self) {
         if self.settlement.is_none() {
             self.settlement = self.commits().next_settlement();
@@ -65,7 +65,7 @@ impl Harness {
         }
     }
 
-    /// Flushes the files of all groups written so far.
+    /// Flushes the files of all frames written so far.
     pub fn settle(&mut self) {
         self.flush_settlement();
         if self.broken.is_none() && self.survives(self.commits().settle()) {

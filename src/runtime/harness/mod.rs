@@ -22,7 +22,7 @@ use oncelog_engine::catalog::Catalog;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
-use oncelog_store::journal::{Group, Settlement};
+use oncelog_store::journal::{Frame, Settlement};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::WalFile;
 use oncelog_store::{StoreError, this_boot};
@@ -74,7 +74,7 @@ pub struct Harness {
     pub db: Db,
     pub owner: Option<Coordinator>,
     /// The group that the journal's writer has taken and not written yet.
-    pub group: Option<Group>,
+    pub frame: Option<Frame>,
     /// The settlement that the settler has taken and not flushed yet.
     pub settlement: Option<Settlement>,
     /// The number of the coordinator's last commit.
@@ -152,7 +152,7 @@ impl Harness {
             for (part, requests) in std::mem::take(&mut turn.markers) {
                 self.deliver(Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)));
                 self.turn_part(part);
-                self.take_group();
+                self.take_frame();
             }
         }
         self.commits().commit(turn).into_iter().for_each(|outgoing| self.deliver(outgoing));
@@ -222,8 +222,8 @@ impl Harness {
             self.check_no_spin();
             return true;
         }
-        if self.is_group_due() {
-            self.write_group();
+        if self.is_frame_due() {
+            self.write_frame();
             return true;
         }
         if let Some(part) = self.find(|entry| !entry.mailbox.is_empty()) {
@@ -282,7 +282,8 @@ impl Harness {
                 assert!(twice.is_none(), "{to:?} is answered twice: {twice:?}, {:?}", self.replies.get(&to));
             }
             Outgoing::Coordinator(message) => self.inbox.push_back(message),
-            Outgoing::Partition(part, message) | Outgoing::Bulk(part, message) => match self.parts.get_mut(&part) {
+            Outgoing::Partition(part, message) | Outgoing::Background(part, message) => match self.parts.get_mut(&part)
+            {
                 Some(entry) => entry.mailbox.push_back(message),
                 None => reply_gone(part, message).into_iter().for_each(|outgoing| self.deliver(outgoing)),
             },
@@ -412,7 +413,9 @@ fn describe(outgoing: &Outgoing) -> String {
         Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)) => {
             format!("mark at {} {requests:?}", part.0)
         }
-        Outgoing::Partition(part, message) | Outgoing::Bulk(part, message) => format!("to {} {message:?}", part.0),
+        Outgoing::Partition(part, message) | Outgoing::Background(part, message) => {
+            format!("to {} {message:?}", part.0)
+        }
         Outgoing::Coordinator(CoordinatorMessage::Sealed(sealed)) => {
             format!("sealed at {} {:?}", sealed.part.0, sealed.state)
         }

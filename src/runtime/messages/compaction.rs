@@ -37,7 +37,7 @@ pub struct Prepared {
     /// The last stable offset.
     pub stable: Offset,
     /// Below this offset all transactions are complete, and a power cut changes nothing about that.
-    pub settled: Offset,
+    pub durably_stable: Offset,
     pub producers: SortedMap<i64, LastWrite>,
 }
 

@@ -41,7 +41,7 @@ pub enum Outgoing {
     Coordinator(CoordinatorMessage),
     Partition(PartitionId, PartitionMessage),
     /// One of so many messages for partitions that neither the sender nor other transactions may wait for them.
-    Bulk(PartitionId, PartitionMessage),
+    Background(PartitionId, PartitionMessage),
     /// Publishes a new catalog.
     Catalog(CatalogUpdate),
     /// Publishes the ACLs and credentials that are now on disk.
@@ -73,7 +73,7 @@ pub enum CoordinatorMessage {
     /// A partition reports on its markers for these decision ids.
     MarkersWritten(PartitionId, DecisionIds, MarkerStatus),
     /// A partition's new recovery point and log start, to be stored without a reply.
-    Checkpoint(PartitionId, RecoveryPoint, Offset),
+    RecoveryPoint(PartitionId, RecoveryPoint, Offset),
     /// The partition gets a reply when its new log start is on disk.
     MoveLogStart(MoveLogStart),
     /// The rows that flag these partitions as transactional are on disk.
@@ -107,8 +107,8 @@ pub struct Sealed {
     pub id: TransactionalId,
     /// The transaction's number.
     pub number: u64,
-    /// The seal round. Late reports from an abandoned round are ignored.
-    pub round: u64,
+    /// The seal attempt. Late reports from an abandoned attempt are ignored.
+    pub attempt: u64,
     pub part: PartitionId,
     pub state: SealState,
 }

@@ -24,7 +24,7 @@ pub enum PartitionMessage {
         id: TransactionalId,
         producer_id: i64,
         number: u64,
-        round: u64,
+        attempt: u64,
     },
     /// Reopens the grant, because the decision could not be stored.
     Unseal {

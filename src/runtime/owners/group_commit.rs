@@ -7,7 +7,7 @@
 //! * Readers see an append, and its producer gets a response, when the entry is on disk.
 //!
 //! In cluster mode the journal here has no files. Owners send their changes to the cluster's journal themselves, an entry
-//! only stands for "all that was sent so far", and writing a group means to confirm that.
+//! only stands for "all that was sent so far", and writing a frame means to confirm that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -24,7 +24,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::{Metrics, SyncedFile};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, Flush};
-use oncelog_store::journal::{Group, Journal, Settlement};
+use oncelog_store::journal::{Frame, Journal, Settlement};
 use oncelog_store::space::{Space, SpaceLevel};
 
 use crate::messages::{Outgoing, PartitionMessage};
@@ -33,7 +33,7 @@ use crate::owners::partition::PendingFlush;
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
 use crate::waiting::flush_queue::FlushQueue;
 
-/// Entries without a waiter are written with the next group, or after this long.
+/// Entries without a waiter are written with the next frame, or after this long.
 const LAZY: Duration = Duration::from_millis(100);
 /// Files are settled after this long even if little was written.
 const SETTLE: Duration = Duration::from_secs(5);
@@ -126,7 +126,7 @@ pub(crate) struct Flushes {
     last_entry: u64,
 }
 
-/// While it exists the writer is not woken, so that all entries of one round get into the same group.
+/// While it exists the writer is not woken, so that all entries of one round get into the same frame.
 pub struct Batching<'a>(&'a GroupCommit);
 
 impl Drop for Batching<'_> {
@@ -167,13 +167,22 @@ impl GroupCommit {
     /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
     #[must_use]
     pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
-        let CoordinatorTurn { mut at_once, mut held, heartbeats, concerns_groups, markers, bulk, commits, redo, needs } =
-            turn;
+        let CoordinatorTurn {
+            mut at_once,
+            mut held,
+            heartbeats,
+            concerns_groups,
+            markers,
+            background,
+            commits,
+            redo,
+            needs,
+        } = turn;
         let mut state = self.state.lock();
-        // A deposed leader's state is outdated, and only a group that is formed from now on shows that it is not deposed.
+        // A deposed leader's state is outdated, and only a frame that is formed from now on shows that it is not deposed.
         let is_replicated = self.storage.is_replicated;
         let needs_lead =
-            is_replicated && !(held.is_empty() && heartbeats.is_empty() || is_in(Bug::ReadWithoutNewGroup));
+            is_replicated && !(held.is_empty() && heartbeats.is_empty() || is_in(Bug::ReadWithoutNewFrame));
         if needs_lead || commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
             state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
         }
@@ -184,7 +193,7 @@ impl GroupCommit {
             // A marker may be written before its decision is on disk only if recovery could truncate it again.
             // In a cluster, no prefix of the journal has a marker without its decision.
             let is_safe = state.journal.tracks_end(part) || is_replicated || is_in(Bug::MarkerIntoUnknownLog);
-            let send = if bulk.contains(&part) { Outgoing::Bulk } else { Outgoing::Partition };
+            let send = if background.contains(&part) { Outgoing::Background } else { Outgoing::Partition };
             if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
         }
         let (entry, groups_entry, mut outbox) = (state.rows_entry, state.groups_entry, Vec::new());
@@ -332,7 +341,7 @@ impl GroupCommit {
 
 /// Writing.
 impl GroupCommit {
-    /// Whether somebody waits for an entry that is in no group yet.
+    /// Whether somebody waits for an entry that is in no frame yet.
     pub fn is_awaited(&self) -> bool {
         self.state.lock().is_awaited()
     }
@@ -343,7 +352,7 @@ impl GroupCommit {
     }
 
     /// Returns `None` after [`close`](Self::close).
-    pub(crate) fn await_group(&self) -> Option<Group> {
+    pub(crate) fn await_frame(&self) -> Option<Frame> {
         let mut state = self.state.lock();
         let (mut is_overdue, mut has_stalled) = (false, false);
         loop {
@@ -351,9 +360,9 @@ impl GroupCommit {
                 self.settler.notify_one();
             }
             if state.is_awaited() || is_overdue || state.demand.is_closed {
-                let group = state.journal.next_group();
-                if group.is_some() || state.demand.is_closed {
-                    return group;
+                let frame = state.journal.next_frame();
+                if frame.is_some() || state.demand.is_closed {
+                    return frame;
                 }
                 if state.is_awaited() && !std::mem::replace(&mut has_stalled, true) {
                     self.metrics.journal_stalled();
@@ -363,31 +372,31 @@ impl GroupCommit {
         }
     }
 
-    /// See [`Journal::next_group`].
-    pub fn next_group(&self) -> Option<Group> {
-        self.state.lock().journal.next_group()
+    /// See [`Journal::next_frame`].
+    pub fn next_frame(&self) -> Option<Frame> {
+        self.state.lock().journal.next_frame()
     }
 
-    /// Writes a group, publishes the views of all its partitions, and then delivers the messages that waited for it.
+    /// Writes a frame, publishes the views of all its partitions, and then delivers the messages that waited for it.
     pub fn write(
         &self,
-        group: &Group,
+        frame: &Frame,
         buffer: &mut Vec<u8>,
         mut deliver: impl FnMut(Vec<Outgoing>),
     ) -> Result<(), StoreError> {
-        if group.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
+        if frame.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
             self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }
-        if group.has_file() {
-            let written = match self.timed(SyncedFile::Journal, || group.write(buffer)) {
-                Err(StoreError::Full(_)) if self.storage.space.spend_reserve()? => group.write(buffer),
+        if frame.has_file() {
+            let written = match self.timed(SyncedFile::Journal, || frame.write(buffer)) {
+                Err(StoreError::Full(_)) if self.storage.space.spend_reserve()? => frame.write(buffer),
                 written => written,
             };
             // The entries are in their files and cannot be refused any more.
             written.map_err(|error| StoreError::Broken(error.why().to_owned()))?;
         }
-        self.state.lock().journal.written(group);
-        self.waiters.advance_with(group.last_entry, |waiters| {
+        self.state.lock().journal.written(frame);
+        self.waiters.advance_with(frame.last_entry, |waiters| {
             let mut outbox = Vec::with_capacity(2 * waiters.len());
             waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
             deliver(outbox);
@@ -441,7 +450,7 @@ impl GroupCommit {
         self.state.lock().journal.is_settlement_due()
     }
 
-    /// Flushes the files of all groups written so far. Only one thread may do so at a time.
+    /// Flushes the files of all frames written so far. Only one thread may do so at a time.
     pub fn settle(&self) -> Result<(), StoreError> {
         self.next_settlement().map_or(Ok(()), |settlement| self.flush_settlement(&settlement))
     }

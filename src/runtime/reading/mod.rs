@@ -97,7 +97,7 @@ impl FetchReader {
         !matches!(self.logs, Logs::Own { leadership: None, .. })
     }
 
-    /// On a leader, waits for a group that is formed after this call. An answer that a deposed leader could get wrong, such
+    /// On a leader, waits for a frame that is formed after this call. An answer that a deposed leader could get wrong, such
     /// as a log's end or "out of range", must wait for that. Returns false if the broker is stopping.
     pub async fn confirm_lead(&self) -> bool {
         let Logs::Own { router, leadership: Some(_) } = &self.logs else { return true };

@@ -98,16 +98,16 @@ impl Slot {
         std::mem::replace(&mut mailbox.scheduled, Scheduled::Yes)
     }
 
-    /// Adds a message that may wait. Returns whether the caller must queue [`Work::Bulk`].
-    fn enqueue_bulk(&self, message: PartitionMessage) -> bool {
+    /// Adds a message that may wait. Returns whether the caller must queue [`Work::Background`].
+    fn enqueue_background(&self, message: PartitionMessage) -> bool {
         let mut mailbox = self.mailbox.lock();
         mailbox.push(message);
-        mailbox.change(Scheduled::No, Scheduled::Bulk)
+        mailbox.change(Scheduled::No, Scheduled::Background)
     }
 
-    /// Returns whether the caller of [`Work::Bulk`] still has to run the turn.
-    fn claim_bulk(&self) -> bool {
-        self.mailbox.lock().change(Scheduled::Bulk, Scheduled::Yes)
+    /// Returns whether the caller of [`Work::Background`] still has to run the turn.
+    fn claim_background(&self) -> bool {
+        self.mailbox.lock().change(Scheduled::Background, Scheduled::Yes)
     }
 }
 
@@ -122,7 +122,7 @@ pub enum Pool {
 enum Work {
     Turn(Arc<Slot>),
     /// A turn, unless another message has taken it over by then.
-    Bulk(Arc<Slot>),
+    Background(Arc<Slot>),
     Flush(Arc<Slot>, Box<PendingFlush>),
 }
 
@@ -139,7 +139,7 @@ enum Scheduled {
     #[default]
     No,
     /// The turn waits in [`Pool::Files`], and the sender of any other message takes it over.
-    Bulk,
+    Background,
     Yes,
 }
 
@@ -430,10 +430,10 @@ impl Partitions {
     }
 
     /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
-    pub fn send_bulk(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
+    pub fn send_background(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else { return self.send(part, message, router) };
-        if slot.enqueue_bulk(message) {
-            self.file_work.push(Work::Bulk(slot));
+        if slot.enqueue_background(message) {
+            self.file_work.push(Work::Background(slot));
         }
     }
 
@@ -441,8 +441,8 @@ impl Partitions {
         let is_drop = matches!(message, PartitionMessage::Drop);
         match slot.enqueue(message) {
             Scheduled::Yes => {}
-            Scheduled::No | Scheduled::Bulk if is_drop => self.file_work.push(Work::Turn(Arc::clone(slot))),
-            Scheduled::No | Scheduled::Bulk => self.queue_turn(slot),
+            Scheduled::No | Scheduled::Background if is_drop => self.file_work.push(Work::Turn(Arc::clone(slot))),
+            Scheduled::No | Scheduled::Background => self.queue_turn(slot),
         }
     }
 
@@ -519,8 +519,8 @@ impl Partitions {
     fn run(&self, work: Work, router: &Router) -> Result<(), StoreError> {
         match work {
             Work::Turn(slot) => self.turn_and_sync(&slot, router),
-            Work::Bulk(slot) if slot.claim_bulk() => self.turn_and_sync(&slot, router),
-            Work::Bulk(_) => Ok(()),
+            Work::Background(slot) if slot.claim_background() => self.turn_and_sync(&slot, router),
+            Work::Background(_) => Ok(()),
             Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
         }
     }
@@ -617,7 +617,7 @@ impl Partitions {
         let is_due = idle_ms >= expiry_interval_ms(self.settings.config.producers.id_check_interval_ms, is_full);
         if is_due {
             let with_producers = self.all().into_iter().filter(|(_, slot)| slot.shared.producers() > 0);
-            with_producers.for_each(|(part, _)| self.send_bulk(part, PartitionMessage::Load, router));
+            with_producers.for_each(|(part, _)| self.send_background(part, PartitionMessage::Load, router));
         }
         is_due
     }

@@ -90,7 +90,7 @@ impl Router {
             Outgoing::Reply(to, reply) => self.pending_replies.deliver(to, reply),
             Outgoing::Coordinator(message) => self.to_coordinator(message),
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
-            Outgoing::Bulk(part, message) => self.partitions.send_bulk(part, message, self),
+            Outgoing::Background(part, message) => self.partitions.send_background(part, message, self),
             Outgoing::Access(access) => self.publish_access(access),
             Outgoing::Audit(lines) => lines.write(),
             Outgoing::Catalog(update) => self.publish_catalog(update),

@@ -1,4 +1,4 @@
-//! The encoding of groups and entries, as described in docs/contributing/format.md.
+//! The encoding of frames and entries, as described in docs/contributing/format.md.
 
 use bytes::{Buf, BufMut};
 
@@ -8,7 +8,7 @@ use oncelog_engine::fields::Reader;
 
 use crate::log::LogPosition;
 
-/// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
+/// Frames are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
 pub const BLOCK_BYTES: usize = 4096;
 pub(super) const HEADER_BYTES: usize = 44;
 /// The size of a log entry without its batches.
@@ -35,15 +35,15 @@ pub enum Entry<B> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct GroupHeader {
-    /// A secret that is chosen at each startup and stored in `meta.db`. It keeps replay from accepting a group of an
-    /// earlier run, or a client's record that looks like a group.
+pub(super) struct FrameHeader {
+    /// A secret that is chosen at each startup and stored in `meta.db`. It keeps replay from accepting a frame of an
+    /// earlier run, or a client's record that looks like a frame.
     pub(super) id: u64,
-    /// The group's sequence number, which begins at 1 after each startup.
+    /// The frame's sequence number, which begins at 1 after each startup.
     pub(super) number: u64,
-    /// The number of the first group in this half.
+    /// The number of the first frame in this half.
     pub(super) first: u64,
-    /// Groups up to this number were settled when this one was written.
+    /// Frames up to this number were settled when this one was written.
     pub(super) settled: u64,
 }
 
@@ -64,7 +64,7 @@ impl<B: AsRef<[u8]>> Content for B {
     }
 }
 
-/// The bytes of a queued entry. Batches stay in the memory of their requests until they are copied into a group.
+/// The bytes of a queued entry. Batches stay in the memory of their requests until they are copied into a frame.
 pub(super) enum Held {
     Bytes(Vec<u8>),
     Batches { batches: Vec<AssignedBatch>, size: usize },
@@ -116,7 +116,7 @@ impl<B: Content> Entry<B> {
     }
 }
 
-/// Takes one entry from the front of a group's content.
+/// Takes one entry from the front of a frame's content.
 pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>> {
     let mut reader = Reader::new(content);
     let (kind, mut body) = (reader.u8()?, Reader::new(reader.blob()?));
@@ -136,15 +136,15 @@ pub(super) fn content_bytes<B: Content>(entries: &[Entry<B>]) -> usize {
     entries.iter().map(Entry::size).sum()
 }
 
-/// Returns the size of a group in its file, including header and padding.
-pub(super) fn group_bytes(content_bytes: usize) -> usize {
+/// Returns the size of a frame in its file, including header and padding.
+pub(super) fn frame_bytes(content_bytes: usize) -> usize {
     (HEADER_BYTES + content_bytes).next_multiple_of(BLOCK_BYTES)
 }
 
-/// Encodes a group at an address in `buffer` that suits direct I/O.
-pub(super) fn encode<'a, B: Content>(header: GroupHeader, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+/// Encodes a frame at an address in `buffer` that suits direct I/O.
+pub(super) fn encode<'a, B: Content>(header: FrameHeader, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     let content_bytes = content_bytes(entries);
-    let start = align(buffer, group_bytes(content_bytes));
+    let start = align(buffer, frame_bytes(content_bytes));
     buffer.put_slice(MAGIC);
     buffer.put_u32(0);
     [header.id, header.number, header.first, header.settled].into_iter().for_each(|field| buffer.put_u64(field));
@@ -154,7 +154,7 @@ pub(super) fn encode<'a, B: Content>(header: GroupHeader, entries: &[Entry<B>], 
     }
     let checksum = crc32c::crc32c(buffer.split_at(start + 8).1);
     buffer.split_at_mut(start + 4).1.put_u32(checksum);
-    buffer.resize(start + group_bytes(content_bytes), 0);
+    buffer.resize(start + frame_bytes(content_bytes), 0);
     buffer.split_at(start).1
 }
 
@@ -167,13 +167,13 @@ pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
 }
 
 /// Returns the header at the front of `bytes` and the length of its content. Neither is verified yet.
-pub(super) fn decode_header(bytes: &[u8]) -> Option<(GroupHeader, usize)> {
+pub(super) fn decode_header(bytes: &[u8]) -> Option<(FrameHeader, usize)> {
     let mut fields = bytes.get(..HEADER_BYTES)?.strip_prefix(MAGIC)?.get(4..)?;
     let [id, number, first, settled] = std::array::from_fn(|_| fields.get_u64());
-    Some((GroupHeader { id, number, first, settled }, fields.get_u32() as usize))
+    Some((FrameHeader { id, number, first, settled }, fields.get_u32() as usize))
 }
 
-/// `group` must be a header and its content, without padding.
-pub(super) fn checksum_matches(group: &[u8]) -> bool {
-    group.split_at_checked(8).is_some_and(|(front, summed)| front.ends_with(&crc32c::crc32c(summed).to_be_bytes()))
+/// `frame` must be a header and its content, without padding.
+pub(super) fn checksum_matches(frame: &[u8]) -> bool {
+    frame.split_at_checked(8).is_some_and(|(front, summed)| front.ends_with(&crc32c::crc32c(summed).to_be_bytes()))
 }

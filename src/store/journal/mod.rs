@@ -1,11 +1,11 @@
 //! The journal makes small appends to all partitions and the commits of `meta.db` durable with one shared flush.
 //!
 //! Data is first written to its own file without a flush, and then queued here as an *entry*. Entries are numbered and
-//! written in that order. A *group* holds the entries that arrived during the previous write. The journal alternates
+//! written in that order. A *frame* holds the entries that arrived during the previous write. The journal alternates
 //! between two files, the *halves*. A half is reused only when it is *settled*, which means that the files that its
 //! entries belong to have been flushed.
 //!
-//! This file holds everything that runs while the broker serves. `format` encodes groups. `start` runs at startup,
+//! This file holds everything that runs while the broker serves. `format` encodes frames. `start` runs at startup,
 //! where it uses `stored` to read the old journal and `replay` to apply it.
 
 mod format;
@@ -33,7 +33,7 @@ use oncelog_engine::{PartitionId, SortedMap};
 use crate::disk::{Disk, File};
 use crate::log::{LogPosition, SyncJob};
 use crate::{Sizes, StoreError};
-use format::{END_BYTES, GroupHeader, HEADER_BYTES, Held};
+use format::{END_BYTES, FrameHeader, HEADER_BYTES, Held};
 
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
@@ -55,7 +55,7 @@ pub fn is_journal_file(name: &str) -> bool {
 /// The methods hand out jobs and do no I/O, so the lock around the journal is never held during a write:
 ///
 /// 1. Queue: `add_rows`, `add_batches` and `add_end` return the entry number to wait for.
-/// 2. Write: `next_group`, then [`Group::write`], then `written`. The entries are now durable.
+/// 2. Write: `next_frame`, then [`Frame::write`], then `written`. The entries are now durable.
 /// 3. Settle, in the background: `next_settlement`, then the flushes of the [`Settlement`], then `settled`.
 /// 4. Grow, in the background: `next_extension`, then [`Extension::write`], then `extended`.
 #[derive(Default)]
@@ -78,8 +78,8 @@ enum Queued {
 }
 
 /// Entries that reach the disk together.
-pub struct Group {
-    /// Whether the write-ahead log of `meta.db` must be flushed before the group is written.
+pub struct Frame {
+    /// Whether the write-ahead log of `meta.db` must be flushed before the frame is written.
     pub flushes_rows: bool,
     /// The number of its last entry.
     pub last_entry: u64,
@@ -88,13 +88,13 @@ pub struct Group {
     forgotten: Vec<PartitionId>,
 }
 
-/// The flushes after which the groups written so far are no longer needed.
+/// The flushes after which the frames written so far are no longer needed.
 pub struct Settlement {
     /// One job for each log.
     pub logs: Vec<SyncJob>,
     /// Whether the write-ahead log of `meta.db` is among the files.
     pub flushes_rows: bool,
-    last_group: u64,
+    last_frame: u64,
 }
 
 impl Queued {
@@ -106,7 +106,7 @@ impl Queued {
     }
 }
 
-impl Group {
+impl Frame {
     pub fn entry_count(&self) -> usize {
         self.entries.len()
     }
@@ -116,10 +116,10 @@ impl Group {
         self.slot.is_some()
     }
 
-    /// Writes the group durably. `buffer` is reused between calls.
+    /// Writes the frame durably. `buffer` is reused between calls.
     ///
     /// # Errors
-    /// A copy-on-write file system can return `Full`, and the same group may then be written again. An I/O error is
+    /// A copy-on-write file system can return `Full`, and the same frame may then be written again. An I/O error is
     /// `Broken`.
     pub fn write(&self, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         self.slot.as_ref().map_or(Ok(()), |slot| slot.write(&self.entries, buffer))
@@ -182,9 +182,9 @@ impl Journal {
         self.halves.as_ref().is_some_and(|halves| halves.ends.contains_key(&part))
     }
 
-    /// Takes the next group from the queue. The previous one must be [`written`](Self::written). Returns `None` if the
+    /// Takes the next frame from the queue. The previous one must be [`written`](Self::written). Returns `None` if the
     /// queue is empty, or if the journal is full until more is settled.
-    pub fn next_group(&mut self) -> Option<Group> {
+    pub fn next_frame(&mut self) -> Option<Frame> {
         let first_bytes = self.queue.front()?.size();
         let mut entries = Vec::with_capacity(self.queue.len());
         let slot = match &mut self.halves {
@@ -203,16 +203,16 @@ impl Journal {
             }
         }
         let slot = slot.filter(|slot| !entries.is_empty() || slot.frees_other_half);
-        Some(Group { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
+        Some(Frame { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
     }
 
-    /// Records that the group is durable.
-    pub fn written(&mut self, group: &Group) {
+    /// Records that the frame is durable.
+    pub fn written(&mut self, frame: &Frame) {
         let Some(halves) = &mut self.halves else { return };
-        if let Some(slot) = &group.slot {
-            halves.written(slot, &group.entries);
+        if let Some(slot) = &frame.slot {
+            halves.written(slot, &frame.entries);
         }
-        for part in &group.forgotten {
+        for part in &frame.forgotten {
             halves.ends.remove(part);
         }
     }
@@ -227,20 +227,20 @@ impl Journal {
 
     /// Returns the files to flush. The previous settlement must be [`settled`](Self::settled).
     pub fn next_settlement(&mut self) -> Option<Settlement> {
-        let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_group)?;
+        let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_frame)?;
         halves.unsettled_bytes = 0;
         let logs = std::mem::take(&mut self.unsettled_logs).into_values();
         Some(Settlement {
             logs: logs.filter(|_| !is_in(Bug::HalfReusedBeforeFiles)).collect(),
             flushes_rows: std::mem::take(&mut self.unsettled_rows) && !is_in(Bug::HalfReusedBeforeRows),
-            last_group: halves.last_group,
+            last_frame: halves.last_frame,
         })
     }
 
     /// Records that all files of the settlement are flushed.
     pub fn settled(&mut self, settlement: &Settlement) {
         if let Some(halves) = &mut self.halves {
-            halves.settled = settlement.last_group;
+            halves.settled = settlement.last_frame;
         }
     }
 
@@ -269,22 +269,22 @@ struct Half {
     bytes: usize,
 }
 
-/// The journal's two files. This type decides where the next group goes, when the halves swap, and how they grow.
+/// The journal's two files. This type decides where the next frame goes, when the halves swap, and how they grow.
 ///
-/// Groups only overwrite bytes that are already on disk. Such a write needs no free space and no update of the file
+/// Frames only overwrite bytes that are already on disk. Such a write needs no free space and no update of the file
 /// system's metadata, which makes it several times faster than an append.
 struct Halves {
     id: u64,
     sizes: Sizes,
     active: Half,
     other: Half,
-    /// Where the next group begins in the active half.
+    /// Where the next frame begins in the active half.
     position: usize,
-    /// The number of the active half's first group.
-    first_group: u64,
-    last_group: u64,
+    /// The number of the active half's first frame.
+    first_frame: u64,
+    last_frame: u64,
     settled: u64,
-    /// The value of `settled` in the newest header on disk. Replay expects to find every later group.
+    /// The value of `settled` in the newest header on disk. Replay expects to find every later frame.
     settled_on_disk: u64,
     unsettled_bytes: u64,
     /// The log ends that each half repeats at its beginning.
@@ -298,14 +298,14 @@ struct Halves {
     is_extending: bool,
 }
 
-/// The position and header of the next group.
+/// The position and header of the next frame.
 struct Slot {
     half: Half,
     position: usize,
-    header: GroupHeader,
+    header: FrameHeader,
     /// The number of bytes left for queued entries.
     free_bytes: usize,
-    /// The group must be written even if it is empty, because its header records that the other half is settled.
+    /// The frame must be written even if it is empty, because its header records that the other half is settled.
     frees_other_half: bool,
 }
 
@@ -365,8 +365,8 @@ impl Halves {
             active,
             other,
             position: 0,
-            first_group: 1,
-            last_group: 0,
+            first_frame: 1,
+            last_frame: 0,
             settled: 0,
             settled_on_disk: 0,
             unsettled_bytes: 0,
@@ -379,7 +379,7 @@ impl Halves {
     }
 
     fn is_other_settled(&self) -> bool {
-        self.settled + 1 >= self.first_group
+        self.settled + 1 >= self.first_frame
     }
 
     /// Returns the space for content in the active half. The last block is reserved for a header that frees the other
@@ -388,18 +388,18 @@ impl Halves {
         self.active.bytes.saturating_sub(self.position + HEADER_BYTES + BLOCK_BYTES)
     }
 
-    /// Finds the slot for a group whose first entry has `bytes`, or returns `None` if the journal is full. If the group
+    /// Finds the slot for a frame whose first entry has `bytes`, or returns `None` if the journal is full. If the frame
     /// begins a half, the log ends are added to `entries`.
     fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Held>>) -> Option<Slot> {
         if bytes > self.free_bytes() {
             if !self.is_other_settled() || self.is_extending {
                 return None;
             }
-            if self.settled_on_disk + 1 < self.first_group {
+            if self.settled_on_disk + 1 < self.first_frame {
                 return Some(Slot { frees_other_half: true, ..self.slot(0) });
             }
             std::mem::swap(&mut self.active, &mut self.other);
-            (self.position, self.first_group) = (0, self.last_group + 1);
+            (self.position, self.first_frame) = (0, self.last_frame + 1);
             self.target_bytes = self.active.bytes.saturating_mul(8).min(self.limit_bytes);
             self.min_bytes = self.other.bytes.saturating_mul(4);
             entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log {
@@ -413,15 +413,15 @@ impl Halves {
 
     fn slot(&self, free_bytes: usize) -> Slot {
         let header =
-            GroupHeader { id: self.id, number: self.last_group + 1, first: self.first_group, settled: self.settled };
+            FrameHeader { id: self.id, number: self.last_frame + 1, first: self.first_frame, settled: self.settled };
         Slot { half: self.active.clone(), position: self.position, header, free_bytes, frees_other_half: false }
     }
 
     fn written(&mut self, slot: &Slot, entries: &[Entry<Held>]) {
-        let bytes = format::group_bytes(format::content_bytes(entries));
+        let bytes = format::frame_bytes(format::content_bytes(entries));
         self.position += bytes;
         self.unsettled_bytes += bytes as u64;
-        (self.last_group, self.settled_on_disk) = (slot.header.number, slot.header.settled);
+        (self.last_frame, self.settled_on_disk) = (slot.header.number, slot.header.settled);
         // The ends take at most a quarter of a half. Markers of further partitions wait for their decision's flush.
         let max_ends = self.active.bytes.min(self.other.bytes) / 4 / END_BYTES;
         for entry in entries {

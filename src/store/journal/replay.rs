@@ -11,7 +11,7 @@ use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::sorted::Entry::{Occupied, Vacant};
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 
-use super::format::{self, Entry, GroupHeader};
+use super::format::{self, Entry, FrameHeader};
 use super::stored::StoredJournal;
 use crate::StoreError;
 use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX};
@@ -162,12 +162,12 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
     let temporary = PathBuf::from(format!("{name}{TEMPORARY_SUFFIX}"));
     let failed = |error: io::Error| StoreError::from_write(&name, &error);
     let file = disk.create(&temporary).map_err(failed)?;
-    let (mut header, mut position, mut buffer) = (GroupHeader { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
+    let (mut header, mut position, mut buffer) = (FrameHeader { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
     let mut write = |entries: Vec<Entry<Vec<u8>>>| {
         header.number += 1;
-        let group = format::encode(header, &entries, &mut buffer);
-        file.write_at(&[IoSlice::new(group)], position).map_err(failed)?;
-        position += group.len() as u64;
+        let frame = format::encode(header, &entries, &mut buffer);
+        file.write_at(&[IoSlice::new(frame)], position).map_err(failed)?;
+        position += frame.len() as u64;
         Ok(())
     };
     let mut entries = Vec::new();
@@ -177,7 +177,7 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
         {
             entries.push(Entry::Log { part, end, batches: batches.to_vec() });
         }
-        if entries.len() < KEPT_GROUP_ENTRIES { Ok(()) } else { write(std::mem::take(&mut entries)) }
+        if entries.len() < KEPT_FRAME_ENTRIES { Ok(()) } else { write(std::mem::take(&mut entries)) }
     })?;
     write(entries)?;
     file.sync_data().map_err(|error| StoreError::from_sync(&name, &error))?;
@@ -185,7 +185,7 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
     sync_names(disk)
 }
 
-const KEPT_GROUP_ENTRIES: usize = 32;
+const KEPT_FRAME_ENTRIES: usize = 32;
 
 /// Whether a name in the data directory is that of a file with the entries of a damaged partition.
 pub fn is_kept_file(name: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Finds the groups that an unclean shutdown left in the journal.
+//! Finds the frames that an unclean shutdown left in the journal.
 
 use std::io;
 use std::path::Path;
@@ -8,7 +8,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, sort_by_key};
 
 use super::FILES;
-use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
+use super::format::{self, BLOCK_BYTES, Entry, FrameHeader, HEADER_BYTES};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache};
 use crate::disk::{Disk, File, size_if_there};
@@ -17,19 +17,19 @@ use crate::this_boot::BootNotes;
 
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 
-/// The verified groups that replay needs. Their content is read again on demand to save memory.
+/// The verified frames that replay needs. Their content is read again on demand to save memory.
 #[derive(Default)]
 pub struct StoredJournal {
-    groups: Vec<StoredGroup>,
+    frames: Vec<StoredFrame>,
     settled: u64,
-    /// What the end of the run that wrote these groups can have done to the other files.
+    /// What the end of the run that wrote these frames can have done to the other files.
     pub(super) tail: Tail,
 }
 
-struct StoredGroup {
+struct StoredFrame {
     source: Arc<JournalFile>,
     position: u64,
-    header: GroupHeader,
+    header: FrameHeader,
     content_bytes: usize,
 }
 
@@ -45,8 +45,8 @@ impl StoredJournal {
     /// Reads the journal with this id from the device, without changing it.
     ///
     /// # Errors
-    /// Returns `Damaged` if a file or any group before the newest is missing. Only one write is ever in flight, so a
-    /// crash can tear only the last group.
+    /// Returns `Damaged` if a file or any frame before the newest is missing. Only one write is ever in flight, so a
+    /// crash can tear only the last frame.
     pub fn read(disk: &dyn Disk, id: u64) -> Result<Self, StoreError> {
         let mut halves = Vec::new();
         for name in FILES {
@@ -57,50 +57,50 @@ impl StoredJournal {
                 )));
             }
             let input = JournalFile::open(disk, name)?;
-            halves.push((input.groups(id, 1)?.first().map(|group| group.header.number), input));
+            halves.push((input.frames(id, 1)?.first().map(|frame| frame.header.number), input));
         }
         sort_by_key(&mut halves, |(first, _)| std::cmp::Reverse(*first));
-        let mut found: SortedMap<u64, StoredGroup> = SortedMap::new();
+        let mut found: SortedMap<u64, StoredFrame> = SortedMap::new();
         for (first, input) in halves {
             let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);
             if first.is_none() || !is_complete {
-                found.extend(input.groups(id, input.bytes)?.into_iter().map(|group| (group.header.number, group)));
+                found.extend(input.frames(id, input.bytes)?.into_iter().map(|frame| (frame.header.number, frame)));
             }
         }
-        let Some(newest) = found.values().next_back().map(|group| group.header) else { return Ok(Self::default()) };
+        let Some(newest) = found.values().next_back().map(|frame| frame.header) else { return Ok(Self::default()) };
         let oldest = newest.first.min(newest.settled.saturating_add(1));
-        let groups: Vec<StoredGroup> =
-            found.into_iter().filter(|(number, _)| *number >= oldest).map(|(_, group)| group).collect();
+        let frames: Vec<StoredFrame> =
+            found.into_iter().filter(|(number, _)| *number >= oldest).map(|(_, frame)| frame).collect();
         if let Some((next, missing)) =
-            groups.iter().zip(oldest..=u64::MAX).find(|(group, number)| group.header.number != *number)
+            frames.iter().zip(oldest..=u64::MAX).find(|(frame, number)| frame.header.number != *number)
         {
             let (name, position) = (&next.source.name, next.position);
             return Err(journal_damaged(&format!(
-                "{name} at byte {position}: group {missing}, which was flushed before this one, is damaged"
+                "{name} at byte {position}: frame {missing}, which was flushed before this one, is damaged"
             )));
         }
         let tail = if BootNotes::read(disk)?.is_some() { Tail::AsWritten } else { Tail::MayBeTorn };
-        Ok(Self { groups, settled: newest.settled, tail })
+        Ok(Self { frames, settled: newest.settled, tail })
     }
 
-    /// Reads a file that holds nothing but groups with this id.
+    /// Reads a file that holds nothing but frames with this id.
     pub(super) fn read_file(disk: &dyn Disk, name: &str, id: u64) -> Result<Self, StoreError> {
         let input = JournalFile::open(disk, name)?;
-        let groups = input.groups(id, input.bytes)?;
-        if groups.iter().map(|group| format::group_bytes(group.content_bytes) as u64).sum::<u64>() != input.bytes {
+        let frames = input.frames(id, input.bytes)?;
+        if frames.iter().map(|frame| format::frame_bytes(frame.content_bytes) as u64).sum::<u64>() != input.bytes {
             return Err(StoreError::Damaged(format!("{name}: a checksum does not match")));
         }
-        Ok(Self { groups, settled: 0, tail: Tail::MayBeTorn })
+        Ok(Self { frames, settled: 0, tail: Tail::MayBeTorn })
     }
 
     pub(super) fn id(&self) -> u64 {
-        self.groups.first().map_or(0, |group| group.header.id)
+        self.frames.first().map_or(0, |frame| frame.header.id)
     }
 
-    /// Visits the entries in order. Settled groups yield only their log ends.
+    /// Visits the entries in order. Settled frames yield only their log ends.
     pub fn each(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
-        self.each_entry(&mut |entry, group| match entry {
-            entry if group > self.settled => visit(entry),
+        self.each_entry(&mut |entry, frame| match entry {
+            entry if frame > self.settled => visit(entry),
             Entry::Log { part, end, .. } => visit(Entry::Log { part, end, batches: &[] }),
             Entry::Rows(_) => Ok(()),
         })
@@ -114,14 +114,14 @@ impl StoredJournal {
         })
     }
 
-    /// Visits every entry with the number of its group.
+    /// Visits every entry with the number of its frame.
     fn each_entry(
         &self,
         visit: &mut impl FnMut(Entry<&[u8]>, u64) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
-        for group in &self.groups {
-            let StoredGroup { source, position, header, content_bytes } = group;
+        for frame in &self.frames {
+            let StoredFrame { source, position, header, content_bytes } = frame;
             source.read(&mut buffer, position + HEADER_BYTES as u64, *content_bytes)?;
             let mut content = buffer.as_slice();
             while !content.is_empty() {
@@ -141,7 +141,7 @@ impl StoredJournal {
 }
 
 impl JournalFile {
-    /// After a failed flush the page cache may hold a group that the device does not, so the cache is not used.
+    /// After a failed flush the page cache may hold a frame that the device does not, so the cache is not used.
     fn open(disk: &dyn Disk, name: &str) -> Result<Arc<Self>, StoreError> {
         let failed = |error: io::Error| StoreError::from_read(name, &error);
         let file = disk.open(Path::new(name)).map_err(failed)?;
@@ -161,22 +161,22 @@ impl JournalFile {
         Ok(())
     }
 
-    /// Returns all valid groups that begin before byte `end`.
-    fn groups(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<StoredGroup>, StoreError> {
+    /// Returns all valid frames that begin before byte `end`.
+    fn frames(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<StoredFrame>, StoreError> {
         let (mut found, mut chunk, mut long) = (Vec::new(), Vec::new(), Vec::new());
         for start in (0..end).step_by(CHUNK_BYTES) {
             let wanted = usize::try_from(end - start).unwrap_or(CHUNK_BYTES).clamp(BLOCK_BYTES, CHUNK_BYTES);
             self.read(&mut chunk, start, wanted)?;
             for at in (0..chunk.len()).step_by(BLOCK_BYTES) {
                 let (rest, position) = (chunk.split_at(at).1, start + at as u64);
-                let ours = |(header, _): &(GroupHeader, usize)| header.id == id || is_in(Bug::OldGenerationRead);
+                let ours = |(header, _): &(FrameHeader, usize)| header.id == id || is_in(Bug::OldGenerationRead);
                 let Some((header, content_bytes)) = format::decode_header(rest).filter(ours) else { continue };
                 let bytes = HEADER_BYTES + content_bytes;
                 if bytes > rest.len() {
                     self.read(&mut long, position, bytes)?;
                 }
                 if rest.get(..bytes).or(long.get(..bytes)).is_some_and(format::checksum_matches) {
-                    found.push(StoredGroup { source: Arc::clone(self), position, header, content_bytes });
+                    found.push(StoredFrame { source: Arc::clone(self), position, header, content_bytes });
                 }
             }
         }

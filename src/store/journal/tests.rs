@@ -21,11 +21,11 @@ impl Fixture {
         Self { disk, journal: Journal { halves: Some(halves), ..Journal::default() } }
     }
 
-    /// Writes all groups that fit, and returns whether the queue is then empty.
+    /// Writes all frames that fit, and returns whether the queue is then empty.
     fn drain(&mut self) -> bool {
-        while let Some(group) = self.journal.next_group() {
-            group.write(&mut Vec::new()).unwrap();
-            self.journal.written(&group);
+        while let Some(frame) = self.journal.next_frame() {
+            frame.write(&mut Vec::new()).unwrap();
+            self.journal.written(&frame);
         }
         self.journal.last_taken() == self.journal.last_entry()
     }
@@ -87,7 +87,7 @@ fn refusal(disk: &MemDisk) -> String {
 }
 
 #[test]
-fn a_last_group_that_is_cut_anywhere_is_dropped_whole() {
+fn a_last_frame_that_is_cut_anywhere_is_dropped_whole() {
     let mut fixture = Fixture::new(1);
     fixture.commit(b"first");
     fixture.journal.add_rows(Some(b"second".to_vec()));
@@ -107,15 +107,15 @@ fn a_last_group_that_is_cut_anywhere_is_dropped_whole() {
 }
 
 #[test]
-fn a_damaged_earlier_group_is_refused_with_file_and_byte() {
+fn a_damaged_earlier_frame_is_refused_with_file_and_byte() {
     let mut fixture = Fixture::new(1);
     let per_half = fixture.fill().len() / 2;
-    for group in [0, 1, per_half - 1, per_half, 2 * per_half - 2] {
+    for frame in [0, 1, per_half - 1, per_half, 2 * per_half - 2] {
         for byte in (0..HEADER_BYTES + 7).step_by(5) {
             let disk =
-                fixture.damaged(FILES[group / per_half], |file| file[group % per_half * BLOCK_BYTES + byte] ^= 1);
-            let (why, next) = (refusal(&disk), group + 1);
-            let prefix = format!("{} at byte {}: group {next},", FILES[next / per_half], next % per_half * BLOCK_BYTES);
+                fixture.damaged(FILES[frame / per_half], |file| file[frame % per_half * BLOCK_BYTES + byte] ^= 1);
+            let (why, next) = (refusal(&disk), frame + 1);
+            let prefix = format!("{} at byte {}: frame {next},", FILES[next / per_half], next % per_half * BLOCK_BYTES);
             assert!(why.starts_with(&prefix), "{prefix} {why}");
         }
     }
@@ -134,10 +134,10 @@ fn a_missing_or_shortened_file_is_refused() {
 }
 
 #[test]
-fn a_record_shaped_like_a_group_counts_only_with_the_secret_id() {
+fn a_record_shaped_like_a_frame_counts_only_with_the_secret_id() {
     for (id, believed) in [(ID + 1, 0), (ID, 1)] {
         let mut record = vec![1; BLOCK_BYTES - HEADER_BYTES - Entry::Rows(b"").size()];
-        let header = GroupHeader { id, number: 1, first: 1, settled: 0 };
+        let header = FrameHeader { id, number: 1, first: 1, settled: 0 };
         record.extend(format::encode(header, &[Entry::Rows(b"forged")], &mut Vec::new()));
         let mut fixture = Fixture::new(1);
         fixture.commit(&record);
@@ -157,7 +157,7 @@ fn a_full_journal_stalls_until_it_is_settled() {
     assert!(fixture.drain());
     assert_eq!(fixture.recovered().len(), 1, "the other commits are settled");
     let torn = fixture.damaged(FILES[0], |file| file[HEADER_BYTES] ^= 1);
-    assert!(commits(&torn).is_empty(), "the group that the torn one overwrote is not missed");
+    assert!(commits(&torn).is_empty(), "the frame that the torn one overwrote is not missed");
 }
 
 #[test]
@@ -224,9 +224,9 @@ fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
     }
     assert!(fixture.journal.queued_bytes < QUEUED_ENTRIES * SMALL_BYTES + SMALL_BYTES && !fixture.journal.accepts(1));
     let mut flushes = Vec::new();
-    while let Some(group) = fixture.journal.next_group() {
-        flushes.extend(group.flushes_rows.then_some(group.last_entry));
-        fixture.journal.written(&group);
+    while let Some(frame) = fixture.journal.next_frame() {
+        flushes.extend(frame.flushes_rows.then_some(frame.last_entry));
+        fixture.journal.written(&frame);
         fixture.settle();
     }
     assert_eq!(flushes, [100]);

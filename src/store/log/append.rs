@@ -253,7 +253,7 @@ impl Log {
         self.stats = Some(run.stats);
     }
 
-    /// Adds the closing entry to the active segment's time index. This must precede a roll and the checkpoint of a
+    /// Adds the closing entry to the active segment's time index. This must precede a roll and the recovery point of a
     /// clean shutdown, because the largest timestamp is then read from the index alone. Appends may continue.
     pub fn close_time_index(&mut self) {
         let Some(stats) = self.stats else { return };

@@ -15,8 +15,8 @@ use oncelog_engine::{SortedMap, SortedSet, TopicId};
 
 use crate::StoreError;
 use crate::disk::{Disk, read_file};
-use crate::log::checkpoint::replace;
 use crate::log::open::{EPOCHS_FILE, METADATA_FILE, sync_parent};
+use crate::log::recovery_point::replace;
 use crate::log::segment::{LogDir, path_text, remove_if_there};
 
 /// Keeps a directory from being deleted and created again between the check of its owner and its rename.

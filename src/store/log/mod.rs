@@ -8,7 +8,6 @@
 mod append;
 mod chain;
 mod checked;
-mod checkpoint;
 mod compaction;
 mod continuity;
 mod directory;
@@ -22,6 +21,7 @@ mod placement;
 mod reached;
 mod reader;
 mod recover;
+mod recovery_point;
 mod redo;
 pub mod repair;
 mod replay;
@@ -129,9 +129,9 @@ impl SharedLog {
 ///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix.
 /// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
 ///    `record_synced` follows once that job's bytes are durable.
-/// 3. Checkpoint (`checkpoint.rs`), periodically: `checkpoint` returns a new recovery point. At shutdown, `close_time_index`
+/// 3. Write a recovery point (`recovery_point.rs`), periodically: `write_recovery_point` returns a new recovery point. At shutdown, `close_time_index`
 ///    precedes the last one.
-/// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a checkpoint.
+/// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a recovery point.
 ///    Once the new log start is durable, `drop_below` and then `unlink`.
 /// 5. Compact (`compaction/swap.rs`): `apply` for each change that a [`Pass`] has prepared on another thread.
 ///
@@ -161,7 +161,7 @@ pub struct Log {
     unfinished_swap: SwapRemains,
 }
 
-/// Which producer snapshots a checkpoint keeps.
+/// Which producer snapshots a recovery point keeps.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum KeepSnapshots {
     /// The newest one and one fallback.
@@ -194,7 +194,7 @@ impl Log {
         self.shared.segments().first().map_or(self.active.base, |segment| segment.base)
     }
 
-    /// The number of bytes after the last checkpoint, which recovery would have to verify.
+    /// The number of bytes after the last recovery point, which recovery would have to verify.
     pub fn unverified_bytes(&self) -> u64 {
         self.unverified_bytes
     }

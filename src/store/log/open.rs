@@ -18,12 +18,12 @@ use oncelog_engine::{Offset, SortedSet, TopicId};
 
 use crate::StoreError;
 use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
-use crate::log::checkpoint::{replace, write_epochs};
 use crate::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::log::continuity::check_sealed;
 use crate::log::reached::store_reached;
 use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
+use crate::log::recovery_point::{replace, write_epochs};
 use crate::log::replay::{Replay, replay};
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::txn_indexes::{are_complete, rebuild};
@@ -188,7 +188,7 @@ impl Log {
         };
         let mut log = Self::assemble(found, epochs, recovered.stats, settings);
         *log.shared.progress.lock() = listing.progress;
-        // Until the next checkpoint, another startup would have to scan these bytes again.
+        // Until the next recovery point, another startup would have to scan these bytes again.
         log.unverified_bytes = opened.scanned_bytes;
         if changed {
             log.epochs_file = FileState::Changed;
@@ -387,7 +387,7 @@ fn trusted_end(found: &LogFiles, facts: &LogFacts<'_>) -> Result<Option<Offset>,
         let empty = found.segments.len() == 1 && active.bytes() == 0;
         return Ok(empty.then_some(active.base));
     };
-    // A clean shutdown checkpoints only the partitions that were in use. The point of any other may predate an earlier
+    // A clean shutdown writes recovery points only for the partitions that were in use. The point of any other may predate an earlier
     // crash, and the bytes after it still need recovery.
     match (active.base, active.bytes()).cmp(&(point.active_base, point.synced_pos)) {
         Ordering::Equal => Ok(Some(point.synced_offset)),

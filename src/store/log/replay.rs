@@ -11,8 +11,8 @@ use oncelog_engine::partition::Aborted;
 
 use crate::StoreError;
 use crate::disk::read_file;
-use crate::log::checkpoint::snapshots;
 use crate::log::open::LogFiles;
+use crate::log::recovery_point::snapshots;
 use crate::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::window::{View, Walked, Window, as_u64};
 

@@ -290,7 +290,7 @@ impl Segment {
     }
 
     /// Rebuilds the indexes of a sealed segment from its headers, at most once. Any reader may call this, so the result
-    /// stays in memory until the owner's next checkpoint.
+    /// stays in memory until the owner's next recovery point.
     pub(super) fn rebuild_indexes(&self) -> Result<(), StoreError> {
         if self.rebuilt.swap(true, Ordering::Relaxed) {
             return Ok(());

@@ -33,7 +33,7 @@ impl Log {
         LogSpan { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
     }
 
-    /// Sets which snapshots later checkpoints keep.
+    /// Sets which snapshots later recovery points keep.
     pub fn keep_snapshots(&mut self, keeps: KeepSnapshots) {
         self.snapshots = keeps;
     }

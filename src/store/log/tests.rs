@@ -143,10 +143,10 @@ impl Rig {
         }
     }
 
-    fn checkpoint(&mut self) {
+    fn write_recovery_point(&mut self) {
         self.sync();
         let snapshot = self.state.0.snapshot();
-        self.point = self.log.checkpoint(&snapshot, self.log.next_offset()).unwrap();
+        self.point = self.log.write_recovery_point(&snapshot, self.log.next_offset()).unwrap();
         assert!(self.point.is_some());
     }
 

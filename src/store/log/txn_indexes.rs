@@ -14,9 +14,9 @@ use oncelog_engine::{Now, Offset, SortedMap};
 
 use crate::StoreError;
 use crate::disk::read_file;
-use crate::log::checkpoint::replace;
 use crate::log::index_file::{IndexFile, Summed};
 use crate::log::open::LogFiles;
+use crate::log::recovery_point::replace;
 use crate::log::replay::{Replay, visit};
 use crate::log::segment::{LogDir, Segment, path_text};
 use crate::log::window::{Walked, as_u64};
@@ -55,7 +55,7 @@ impl Log {
         Ok(())
     }
 
-    /// Has the next checkpoint add the checksums that an earlier release did not store.
+    /// Has the next recovery point add the checksums that an earlier release did not store.
     pub(super) fn add_missing_checksums(&mut self) -> Result<(), StoreError> {
         let has_entries = self.shared.segments().iter().any(|segment| !segment.aborted.is_new());
         if has_entries && read_counts(&self.shared.location)?.values().any(|counted| counted.sum.is_none()) {
@@ -172,7 +172,7 @@ fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
     }
 }
 
-/// Rebuilds all transaction indexes in memory from the log. Their files change only at the next checkpoint.
+/// Rebuilds all transaction indexes in memory from the log. Their files change only at the next recovery point.
 pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     let first = found.segments.first().map_or(0, |segment| segment.base);
     let mut collect = AbortCollector { engine: Partition::new(first, first), aborted: Vec::new() };

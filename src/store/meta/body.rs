@@ -6,7 +6,7 @@ use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClien
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::fields::{Reader, Writer};
 use oncelog_engine::group::GroupOverrides;
-use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, Shipment, WindowRow};
+use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
@@ -65,14 +65,14 @@ fn dead_runs(from: &mut Reader<'_>) -> Option<Vec<DeadRun>> {
     runs.collect()
 }
 
-fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, shipment }: &GivenUp) {
+fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, pending_batch }: &GivenUp) {
     out.i64(*lettered).i64(*dropped);
     put_dead_runs(out, latest.iter().map(|(run, _)| run));
     for (_, fate) in latest {
         out.u8(u8::from(*fate == Fate::Dropped));
     }
-    out.u8(u8::from(shipment.is_some()));
-    if let Some(Shipment { to, producer, runs }) = shipment {
+    out.u8(u8::from(pending_batch.is_some()));
+    if let Some(PendingBatch { to, producer, runs }) = pending_batch {
         out.i64(to.0).i64(producer.id).i16(producer.epoch);
         put_dead_runs(out, runs.iter());
     }
@@ -82,12 +82,12 @@ fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
     let (lettered, dropped, runs) = (from.i64()?, from.i64()?, dead_runs(from)?);
     let with_fate = |run| Some((run, *[Fate::Lettered, Fate::Dropped].get(usize::from(from.u8()?))?));
     let latest = runs.into_iter().map(with_fate).collect::<Option<_>>()?;
-    let mut shipment = None;
+    let mut pending_batch = None;
     if from.u8()? == 1 {
         let (to, producer) = (PartitionId(from.i64()?), Producer { id: from.i64()?, epoch: from.i16()? });
-        shipment = Some(Shipment { to, producer, runs: dead_runs(from)? });
+        pending_batch = Some(PendingBatch { to, producer, runs: dead_runs(from)? });
     }
-    Some(GivenUp { lettered, dropped, latest, shipment })
+    Some(GivenUp { lettered, dropped, latest, pending_batch })
 }
 
 pub(super) fn window(body: &[u8]) -> Option<WindowRow> {

@@ -628,7 +628,7 @@ fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
 fn commit_through(journal: &mut Journal, meta: &mut Meta, rows: &Rows) -> bool {
     meta.commit(rows).unwrap();
     journal.add_rows(meta.take_redo());
-    let group = journal.next_group().unwrap();
+    let group = journal.next_frame().unwrap();
     group.write(&mut Vec::new()).unwrap();
     journal.written(&group);
     group.flushes_rows

@@ -49,8 +49,8 @@ pub const OF_GROUPS: [(Bug, &str); 11] = [
     (Bug::ExpiredLockFinishes, "expired-lock-finishes"),
     (Bug::WindowWakesNobody, "window-wakes-nobody"),
     (Bug::DeadRecordsStoredAsDone, "dead-records-stored-as-done"),
-    (Bug::ShipmentNotStored, "shipment-not-stored"),
-    (Bug::ShipmentNotRepeated, "shipment-not-repeated"),
+    (Bug::PendingBatchNotStored, "shipment-not-stored"),
+    (Bug::PendingBatchNotRepeated, "shipment-not-repeated"),
     (Bug::RevokedPartitionReassigned, "revoked-partition-reassigned"),
     (Bug::AssignmentNotStored, "assignment-not-stored"),
     (Bug::LastRecordRemoved, "last-record-removed"),
@@ -62,10 +62,10 @@ pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
     (Bug::TrimWithoutPosition, "trim-without-position"),
     (Bug::TrimOfLiveTable, "trim-of-live-table"),
     (Bug::LapRaisedWithoutTrim, "lap-raised-without-trim"),
-    (Bug::FoundGroupConfirmed, "found-group-confirmed"),
-    (Bug::RetriedGroupGrows, "retried-group-grows"),
+    (Bug::FoundFrameConfirmed, "found-group-confirmed"),
+    (Bug::RetriedFrameGrows, "retried-group-grows"),
     (Bug::ResyncFromLastSent, "resync-from-last-sent"),
-    (Bug::UnconfirmedGroupApplied, "unconfirmed-group-applied"),
+    (Bug::UnconfirmedFrameApplied, "unconfirmed-group-applied"),
     (Bug::AccessRowsLeftOut, "access-rows-left-out"),
     (Bug::TruncatedBytesStored, "truncated-bytes-stored"),
     (Bug::StoredBeforeUpload, "stored-before-upload"),
@@ -84,13 +84,13 @@ pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =
 /// The bugs that readers on followers and bulk appends show.
 pub const OF_CLUSTER_CAPACITY: [(Bug, &str); 3] = [
     (Bug::FollowerSaysOutOfRange, "follower-says-out-of-range"),
-    (Bug::UnconfirmedGroupApplied, "unconfirmed-group-served"),
+    (Bug::UnconfirmedFrameApplied, "unconfirmed-group-served"),
     (Bug::BulkStoredBeforeUpload, "bulk-stored-before-upload"),
 ];
 
 /// The bugs with which a deposed leader answers.
 pub const OF_CLUSTER_ANSWERS: [(Bug, &str); 3] = [
-    (Bug::ReadWithoutNewGroup, "read-without-new-group"),
+    (Bug::ReadWithoutNewFrame, "read-without-new-group"),
     (Bug::AdditionNotConfirmed, "addition-not-confirmed"),
     (Bug::CompletedBeforeConfirmed, "completed-before-confirmed"),
 ];

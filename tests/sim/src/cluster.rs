@@ -432,7 +432,7 @@ impl Cluster {
             let polled =
                 if follower.is_claiming() { Some(Some(Default::default())) } else { unless_behind(follower.poll()) };
             let Some(polled) = polled else { continue };
-            if polled.is_some_and(|polled| polled.groups == 0) {
+            if polled.is_some_and(|polled| polled.frames == 0) {
                 follower = match unless_behind(follower.claim()).flatten() {
                     Some(Claimed::Won(writer)) => return self.won(writer, process),
                     Some(Claimed::NotYet(follower, _)) => follower,

@@ -99,7 +99,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     let options = HarnessOptions {
         journal_bytes: dice.pick(&JOURNAL_BYTES),
         segment_bytes: dice.pick(&[300, 800]),
-        checkpoint_bytes: dice.pick(&[500, 64 << 20]),
+        recovery_point_bytes: dice.pick(&[500, 64 << 20]),
         ..small_options()
     };
     let cluster = mode.cluster(&mut dice);
@@ -169,7 +169,7 @@ impl World<'_> {
             0 | 1 if !harness.inbox.is_empty() || harness.is_due() => harness.turn_coordinator(),
             2 | 3 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
             4 if harness.parts[&part].sync.is_some() => harness.sync_part(part),
-            5 | 6 if harness.is_group_due() => harness.write_group(),
+            5 | 6 if harness.is_frame_due() => harness.write_frame(),
             7 | 8 => {
                 let chosen = self.dice.index(self.writers.len());
                 self.promised.extend(self.writers[chosen].act(harness, part, &mut self.dice));
@@ -189,7 +189,7 @@ impl World<'_> {
         }
     }
 
-    /// Takes one step of the courier, or of the partition that it writes to.
+    /// Takes one step of the dead-letter writer, or of the partition that it writes to.
     fn carry_letters(&mut self) {
         let Some(letters) = &mut self.letters else { return };
         let (harness, part) = (&mut self.harness, letters.part);

@@ -59,7 +59,8 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     let cluster = (mode == Mode::Cluster).then(|| Cluster::new(seed, rates).shared());
     let db = cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db);
     // A journal would put the flipped bits right.
-    let options = HarnessOptions { segment_bytes: 900, checkpoint_bytes: 1_000, journal_bytes: 0, ..small_options() };
+    let options =
+        HarnessOptions { segment_bytes: 900, recovery_point_bytes: 1_000, journal_bytes: 0, ..small_options() };
     let mut harness = Harness::on(options, db);
     harness.tracing = false;
     let part = harness.topic("t", 1)[0];

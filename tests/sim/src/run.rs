@@ -220,7 +220,7 @@ impl Run {
     /// Whether any work is ready without advancing the clock.
     fn is_anything_now(&self) -> bool {
         let harness = &self.harness;
-        let messages = !harness.inbox.is_empty() || harness.is_due() || harness.is_group_due();
+        let messages = !harness.inbox.is_empty() || harness.is_due() || harness.is_frame_due();
         let parts = harness.parts.values().any(|entry| !entry.mailbox.is_empty() || entry.sync.is_some());
         messages || parts || self.edge.next_ms().is_some_and(|at| at <= self.now_ms)
     }

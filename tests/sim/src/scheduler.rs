@@ -22,9 +22,9 @@ use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::scheduler::inbox::{Inbox, ThreadTurn};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
 use oncelog_runtime::scheduler::partitions::Pool;
-use oncelog_runtime::scheduler::rounds::{Runner, Seat};
+use oncelog_runtime::scheduler::rounds::{Placement, Runner};
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
-use oncelog_store::journal::Group;
+use oncelog_store::journal::Frame;
 use oncelog_store::mem_disk::PowerCut;
 
 use crate::dice::Dice;
@@ -84,8 +84,8 @@ enum CoordinatorThread {
 enum JournalThread {
     Look,
     Sleep,
-    Write(Group),
-    StandIn(Group),
+    Write(Frame),
+    StandIn(Frame),
 }
 
 #[derive(Clone, Copy)]
@@ -175,20 +175,20 @@ impl Threads<'_> {
             JournalThread::Sleep if !commits.writer_wakeup().take_notification() => return false,
             JournalThread::Sleep | JournalThread::Look => {
                 commits.writer_wakeup().take_notification();
-                let group = if commits.is_awaited() { commits.next_group() } else { None };
-                let Some(group) = group else { return true };
-                self.writer.begin(&group);
-                JournalThread::Write(group)
+                let frame = if commits.is_awaited() { commits.next_frame() } else { None };
+                let Some(frame) = frame else { return true };
+                self.writer.begin(&frame);
+                JournalThread::Write(frame)
             }
-            JournalThread::Write(group) => {
-                if self.writer.write(&group).unwrap() {
-                    JournalThread::StandIn(group)
+            JournalThread::Write(frame) => {
+                if self.writer.write(&frame).unwrap() {
+                    JournalThread::StandIn(frame)
                 } else {
                     JournalThread::Look
                 }
             }
-            JournalThread::StandIn(group) => {
-                self.writer.stand_in(&group);
+            JournalThread::StandIn(frame) => {
+                self.writer.stand_in(&frame);
                 JournalThread::Look
             }
         };
@@ -247,9 +247,10 @@ pub fn run(seed: u64) -> u64 {
     let acknowledged = Acknowledged::default();
     let mut tasks = Vec::new();
     for number in 0..=dice.roll(MAX_CLIENTS) {
-        let seat = Arc::new(Seat::default());
-        let client = Client::new(number, dice.draw(), Arc::clone(&broker), Arc::clone(&seat), acknowledged.clone());
-        let served = Arc::clone(&router.rounds).serve(seat, Box::pin(client.run(parts.clone())));
+        let placement = Arc::new(Placement::default());
+        let client =
+            Client::new(number, dice.draw(), Arc::clone(&broker), Arc::clone(&placement), acknowledged.clone());
+        let served = Arc::clone(&router.rounds).serve(placement, Box::pin(client.run(parts.clone())));
         tasks.push(Task { alarm: Alarm::ringing(), future: Some(Box::pin(served)) });
     }
     let mut all = vec![Thread::Rounds, Thread::Coordinator, Thread::Journal, Thread::Settler];

@@ -17,7 +17,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
 };
 
 pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
-    group_bytes: 2_000,
+    frame_bytes: 2_000,
     slowest_bytes_per_ms: 16,
     part_bytes: 300,
     max_waiting_bytes: 1 << 20,

@@ -88,7 +88,7 @@ impl Swarm {
                 durability: Durability::Strict,
                 journal_bytes: dice.pick(&JOURNAL_BYTES),
                 segment_bytes: dice.pick(&[400, 1_500, 6_000, 1 << 20]),
-                checkpoint_bytes: dice.pick(&[300, 2_000, 64 << 20]),
+                recovery_point_bytes: dice.pick(&[300, 2_000, 64 << 20]),
                 protocol: dice.pick(&[TxnProtocol::Classic, TxnProtocol::EpochPerTransaction]),
                 ..small_options()
             },

@@ -138,7 +138,7 @@ fn events_become_spans() {
             vec![
                 begun(&id, 1),
                 requested(1, EndCause::Client),
-                Event::SealRoundAbandoned { number: 1 },
+                Event::SealAttemptAbandoned { number: 1 },
                 requested(1, EndCause::Client),
                 decided(1, None, EndCause::Client, &[]),
             ],

@@ -34,9 +34,9 @@ fn insert(sessions: &mut FetchSessionCache, partitions: i32, now_ms: i64, id: i3
     sessions.insert(Principal::anonymous(), session(partitions), now_ms, || id)
 }
 
-fn lease(sessions: &mut FetchSessionCache, id: i32, epoch: i32, now_ms: i64) -> SessionLease {
+fn loan(sessions: &mut FetchSessionCache, id: i32, epoch: i32, now_ms: i64) -> SessionLoan {
     match sessions.begin(id, epoch, now_ms) {
-        Ok(FetchKind::Incremental(lease)) => lease,
+        Ok(FetchKind::Incremental(loan)) => loan,
         other => panic!("{other:?}"),
     }
 }
@@ -71,11 +71,11 @@ fn ids_and_epochs() {
 }
 
 #[test]
-fn a_session_is_leased_to_one_request_at_a_time() {
+fn a_session_is_lent_to_one_request_at_a_time() {
     let mut sessions = FetchSessionCache::new(limits(10, 80));
     insert(&mut sessions, 1, 0, 5);
     for epoch in 1..4 {
-        let mut lent = lease(&mut sessions, 5, epoch, 0);
+        let mut lent = loan(&mut sessions, 5, epoch, 0);
         assert_eq!(lent.session.len(), usize::try_from(epoch).unwrap());
         for other in [epoch, epoch + 1] {
             let second = sessions.begin(5, other, 0);
@@ -86,9 +86,9 @@ fn a_session_is_leased_to_one_request_at_a_time() {
         assert_eq!(sessions.begin(5, epoch, 0), Err(Refusal::InvalidFetchSessionEpoch), "F-713");
     }
     sessions.sessions.get_mut(&5).unwrap().epoch = i32::MAX;
-    let lent = lease(&mut sessions, 5, i32::MAX, 0);
+    let lent = loan(&mut sessions, 5, i32::MAX, 0);
     assert_eq!(sessions.release(lent, 0), 5);
-    let lent = lease(&mut sessions, 5, 1, 0);
+    let lent = loan(&mut sessions, 5, 1, 0);
     sessions.abandon(&lent);
     assert_eq!(sessions.begin(5, 2, 0), Err(Refusal::FetchSessionIdNotFound), "F-709 wraps to 1; its client hung up");
     assert_eq!(sessions.release(lent, 0), 0);
@@ -99,7 +99,7 @@ fn a_session_is_leased_to_one_request_at_a_time() {
 fn a_session_without_partitions_ends_with_its_next_request() {
     let mut sessions = FetchSessionCache::new(limits(10, 80));
     assert_eq!(insert(&mut sessions, 0, 0, 5), 5, "F-711");
-    let lent = lease(&mut sessions, 5, 1, 0);
+    let lent = loan(&mut sessions, 5, 1, 0);
     assert_eq!(sessions.release(lent, 0), 0, "F-710");
     assert!(!is_known(&mut sessions, 5));
 }
@@ -108,10 +108,10 @@ fn a_session_without_partitions_ends_with_its_next_request() {
 fn releasing_a_closed_session_does_not_restore_it() {
     let mut sessions = FetchSessionCache::new(limits(10, 80));
     insert(&mut sessions, 2, 0, 5);
-    let old = lease(&mut sessions, 5, 1, 0);
+    let old = loan(&mut sessions, 5, 1, 0);
     assert_eq!(sessions.begin(5, -1, 0), Ok(FetchKind::Sessionless), "F-704");
     assert_eq!(insert(&mut sessions, 3, 0, 5), 5, "drawn again");
-    let new = lease(&mut sessions, 5, 1, 0);
+    let new = loan(&mut sessions, 5, 1, 0);
     sessions.abandon(&old);
     assert_eq!(sessions.release(old, 0), 0, "another session has the number by now");
     assert_eq!(sessions.release(new, 0), 5);
@@ -164,10 +164,10 @@ fn memory_is_bounded() {
     // A session that grows must also fit. The others were used too recently to be evicted.
     let mut sessions = FetchSessionCache::new(limits(100, 80));
     (1..=8).for_each(|id| assert_eq!(insert(&mut sessions, if id == 1 { 9 } else { 10 }, 0, id), id));
-    let mut lent = lease(&mut sessions, 1, 1, 50);
+    let mut lent = loan(&mut sessions, 1, 1, 50);
     one_more(&mut lent.session);
     assert_eq!(sessions.release(lent, 50), 1);
-    let mut lent = lease(&mut sessions, 1, 2, 50);
+    let mut lent = loan(&mut sessions, 1, 2, 50);
     one_more(&mut lent.session);
     assert_eq!(sessions.release(lent, 50), 0, "larger than an eighth");
     assert!(!is_known(&mut sessions, 1));
@@ -175,11 +175,11 @@ fn memory_is_bounded() {
     for (id, partitions) in [(1, 9), (9, 1)] {
         assert_eq!(insert(&mut sessions, partitions, 50, id), id);
     }
-    let mut lent = lease(&mut sessions, 1, 1, 60);
+    let mut lent = loan(&mut sessions, 1, 1, 60);
     one_more(&mut lent.session);
     assert_eq!(sessions.release(lent, 60), 0, "no session can be evicted yet");
     assert_eq!((insert(&mut sessions, 9, 50, 1), is_known(&mut sessions, 9)), (1, true));
-    let mut lent = lease(&mut sessions, 1, 1, 160);
+    let mut lent = loan(&mut sessions, 1, 1, 160);
     one_more(&mut lent.session);
     assert_eq!((sessions.release(lent, 160), is_known(&mut sessions, 2)), (1, false), "now one can");
 }
@@ -192,7 +192,7 @@ fn nothing_is_evicted_for_a_session_that_cannot_fit() {
     }
     for id in 11..=15 {
         assert_eq!(insert(&mut sessions, 1, 0, id), id);
-        let lent = lease(&mut sessions, id, 1, 200);
+        let lent = loan(&mut sessions, id, 1, 200);
         assert_eq!(sessions.release(lent, 200), id);
     }
     sessions.limits.bytes = 75_usize.saturating_mul(unit());

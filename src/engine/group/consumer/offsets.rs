@@ -19,8 +19,8 @@ impl ConsumerGroup {
         }
         let member = self.member(&claim.member, None)?;
         let has_kept = |part| member.held_since(part).is_some_and(|since| since <= claim.generation);
-        let is_settled = claim.generation == member.epoch && member.revoking.is_empty();
-        let is_current = is_settled || (claim.generation <= member.epoch && parts.all(has_kept));
+        let is_reconciled = claim.generation == member.epoch && member.revoking.is_empty();
+        let is_current = is_reconciled || (claim.generation <= member.epoch && parts.all(has_kept));
         if claim.generation >= 0 && is_current { Ok(()) } else { Err(stale(member)) }
     }
 

@@ -31,7 +31,8 @@ pub use acknowledgment::{AckBatch, Verdict};
 pub use offer::{Offer, bytes_to_send};
 pub use session::{Parked, SessionEpoch, SessionKey, SessionView, ShareSession, Ticket};
 pub use window::{
-    Acquired, Allowance, Cause, DeadRun, Fate, GivenUp, Lock, Position, Shipment, Tally, Window, WindowRow, WindowView,
+    Acquired, Allowance, Cause, DeadRun, Fate, GivenUp, Lock, PendingBatch, Position, Tally, Window, WindowRow,
+    WindowView,
 };
 
 /// The protocol type that ListGroups reports.

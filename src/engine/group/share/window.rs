@@ -19,7 +19,7 @@ use crate::group::GroupSettings;
 use crate::known_bugs::{Bug, is_in};
 use crate::{MemberId, Now, Offset, Refusal, SortedMap};
 
-pub use dead::{Cause, DeadRun, Fate, GivenUp, Shipment};
+pub use dead::{Cause, DeadRun, Fate, GivenUp, PendingBatch};
 pub use view::{Lock, WindowView};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
@@ -163,8 +163,8 @@ impl Window {
         runs.dedup_by_key(|(_, count)| *count);
         let dead = self.dead().filter(|_| !is_in(Bug::DeadRecordsStoredAsDone)).collect();
         let mut given_up = Arc::clone(&self.given_up);
-        if is_in(Bug::ShipmentNotStored) {
-            Arc::make_mut(&mut given_up).shipment = None;
+        if is_in(Bug::PendingBatchNotStored) {
+            Arc::make_mut(&mut given_up).pending_batch = None;
         }
         WindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms, dead, given_up }
     }

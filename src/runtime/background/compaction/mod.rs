@@ -91,12 +91,12 @@ impl Job {
 
     fn answered(&mut self, answer: Answer, (before, after): (u64, u64), now: Now) -> Result<JobStep, StoreError> {
         match answer {
-            Answer::Prepared(Prepared { reader, stable, settled, producers }) => {
+            Answer::Prepared(Prepared { reader, stable, durably_stable, producers }) => {
                 if !reader.compaction_need(&self.settings, stable, now.wall_ms)?.is_due {
                     return Ok(JobStep::Abandoned);
                 }
                 // The log may have rolled since its recovery point was stored.
-                let end = reader.compaction_need(&self.settings, settled, now.wall_ms)?.end;
+                let end = reader.compaction_need(&self.settings, durably_stable, now.wall_ms)?.end;
                 let pass = Pass::new(reader.clone(), self.settings, end, stable, producers, self.limits, now.wall_ms);
                 self.pass = Some((reader, pass));
                 Ok(JobStep::Read(0))

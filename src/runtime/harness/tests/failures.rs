@@ -213,7 +213,7 @@ fn a_parked_marker_and_one_that_is_tried_again_do_not_make_the_coordinator_spin(
 }
 
 #[test]
-fn a_topic_deleted_during_the_seal_round_leaves_no_overdue_deadline() {
+fn a_topic_deleted_during_the_seal_attempt_leaves_no_overdue_deadline() {
     let (mut harness, p, q, _) = ready(HarnessOptions::default());
     let gone = harness.topic("gone", 1)[0];
     let a = harness.init_with("a", 2_000);

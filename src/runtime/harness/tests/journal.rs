@@ -37,7 +37,7 @@ impl Harness {
         if self.options.journal_bytes == 0 {
             self.flush(part)
         } else {
-            self.write_group()
+            self.write_frame()
         }
         assert_eq!(self.high_watermark(part), self.log_end(part));
     }
@@ -82,9 +82,9 @@ fn end_txn_takes_exactly_one_group_and_no_other_flush() {
         to_markers(&mut harness);
         parts.iter().for_each(|part| harness.turn_part(*part));
         harness.turn_coordinator();
-        assert!(!harness.has_reply(ended) && harness.take_group());
-        assert!(!harness.group.as_ref().unwrap().flushes_rows);
-        harness.write_group();
+        assert!(!harness.has_reply(ended) && harness.take_frame());
+        assert!(!harness.frame.as_ref().unwrap().flushes_rows);
+        harness.write_frame();
         harness.turn_coordinator();
         assert_eq!(harness.status(ended), Ok(()));
         let flushed =
@@ -108,7 +108,7 @@ fn small_and_large_appends_are_all_acknowledged_in_order() {
                 0 => requested.push(harness.send_plain("small", p)),
                 1 => requested.push(harness.send_plain(&"L".repeat(Sizes::REAL.entry_bytes), p)),
                 2 => harness.sync_part(p),
-                _ => harness.write_group(),
+                _ => harness.write_frame(),
             }
             harness.turn_part(p);
             let shown = harness.high_watermark(p);
@@ -139,7 +139,7 @@ fn acks_1_waits_only_behind_a_marker_that_startup_would_cut() {
         harness.turn_part(p);
         let behind = harness.write_with_acks_1(p);
         if is_proven {
-            harness.write_group();
+            harness.write_frame();
         }
         assert_eq!((harness.log_end(p), harness.has_reply(before), harness.has_reply(behind)), (4, true, is_proven));
         // The log keeps the marker, while the decision is lost unless it was flushed.

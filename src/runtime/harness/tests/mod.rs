@@ -18,7 +18,7 @@ mod readers;
 mod recovery_points;
 mod restarts;
 mod retention;
-mod seal_rounds;
+mod seal_attempts;
 mod tails;
 mod trims;
 mod waiting;

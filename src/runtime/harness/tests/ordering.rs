@@ -34,12 +34,12 @@ fn an_add_is_answered_when_its_row_is_written_not_flushed_and_the_first_produce_
         assert_eq!(harness.status(added), Ok(()), "the row is written");
         let (flushed, written) = harness.fake().may_keep();
         assert!(flushed < written, "and not flushed");
-        harness.take_group();
+        harness.take_frame();
         let produced = harness.send_produce("a", (a, 0), p);
         harness.turn_part(p);
         assert!(!harness.has_reply(produced));
         if row_first {
-            harness.write_group()
+            harness.write_frame()
         } else {
             harness.sync_part(p)
         }
@@ -90,7 +90,7 @@ fn a_commit_is_decided_when_all_that_was_sealed_is_on_disk_and_an_abort_without_
             harness.add("a", a, &[p, q]);
             let data = [harness.send_produce("a", (a, 0), p), harness.send_produce("a", (a, 0), q)];
             harness.turn_part(p);
-            harness.take_group();
+            harness.take_frame();
             harness.turn_part(q);
             harness.send_end("a", a, outcome);
             harness.turn_coordinator();
@@ -177,7 +177,7 @@ fn end_txn_is_answered_when_every_marker_is_synced() {
         let ended = harness.send_end("a", a, Outcome::Commit);
         to_markers(&mut harness);
         harness.turn_part(p);
-        harness.take_group();
+        harness.take_frame();
         harness.turn_part(q);
         harness.flush_only(p);
         harness.turn_coordinator();
@@ -229,7 +229,7 @@ fn pending_markers_are_deleted_when_all_are_flushed() {
         harness.send_end("a", a, Outcome::Commit);
         to_markers(&mut harness);
         harness.turn_part(p);
-        harness.take_group();
+        harness.take_frame();
         harness.turn_part(q);
         harness.flush_only(p);
         for _ in 0..5 {

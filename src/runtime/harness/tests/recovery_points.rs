@@ -8,22 +8,22 @@ use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::requests::id;
 
-/// The value of `checkpoint_bytes`. A batch here has about eighty bytes.
+/// The value of `recovery_point_bytes`. A batch here has about eighty bytes.
 const ONE_MAY: u64 = 800;
 const A_BATCH: u64 = 100;
 
 fn harness() -> Harness {
-    Harness::new(HarnessOptions { checkpoint_bytes: ONE_MAY, ..HarnessOptions::default() })
+    Harness::new(HarnessOptions { recovery_point_bytes: ONE_MAY, ..HarnessOptions::default() })
 }
 
 impl Harness {
     /// The disk is always one turn behind the partition.
     fn turn_behind_a_group(&mut self, part: PartitionId) {
         self.settle();
-        let is_writing = self.take_group();
+        let is_writing = self.take_frame();
         self.turn_part(part);
         if is_writing {
-            self.write_group();
+            self.write_frame();
         }
         assert!(self.high_watermark(part) < self.log_end(part));
     }
@@ -116,12 +116,12 @@ fn a_stalled_journal_stops_appends_at_the_bound_and_loses_none() {
     const LARGE: usize = Sizes::REAL.entry_bytes + 1;
     // The bytes of the first value and of the later ones, the number of partitions, and their bound in points.
     for (first, later, partitions, points) in [(1, 1, 1, 2), (1, LARGE, 1, 2), (LARGE, LARGE, 1, 3), (1, 1, 64, 32)] {
-        let (one, rounds) = (later as u64 + A_BATCH, 40);
-        let mut harness = Harness::new(HarnessOptions { checkpoint_bytes: 8 * one, ..HarnessOptions::default() });
+        let (one, attempts) = (later as u64 + A_BATCH, 40);
+        let mut harness = Harness::new(HarnessOptions { recovery_point_bytes: 8 * one, ..HarnessOptions::default() });
         let parts = harness.topic("t", partitions);
         harness.warm(&parts);
         let (mut sent, mut written) = (Vec::new(), 0);
-        for n in 0..rounds {
+        for n in 0..attempts {
             let value = "v".repeat(if n == 0 { first } else { later });
             sent.extend(parts.iter().map(|part| (n, harness.send_plain(&value, *part))));
             harness.run_without_journal(&parts);

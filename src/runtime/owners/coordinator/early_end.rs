@@ -10,7 +10,7 @@ use oncelog_engine::txn::TxnClaim;
 use oncelog_engine::txn::end::{EndCause, EndCheck, Resolution};
 use oncelog_engine::{Now, ReplyTo};
 
-use super::end_txn::{EndRequest, SealRound};
+use super::end_txn::{EndRequest, SealAttempt};
 use super::{Coordinator, CoordinatorTurn, Step, TrySeal};
 use crate::messages::{Command, StageOffsets};
 
@@ -51,14 +51,14 @@ impl EarlierSteps {
 }
 
 impl Coordinator {
-    /// Returns the seal round for a request that is a valid EndTxn, unless a step or a timer must come first.
+    /// Returns the seal attempt for a request that is a valid EndTxn, unless a step or a timer must come first.
     pub(super) fn early_end(
         &self,
         to: ReplyTo,
         command: &Arc<Command>,
         (steps, earlier): (&[Step], &mut EarlierSteps),
         now: Now,
-    ) -> Option<SealRound> {
+    ) -> Option<SealAttempt> {
         let Command::EndTxn { ref id, producer, outcome, protocol, .. } = **command else { return None };
         let is_first = earlier.allow_end_of(producer.id, steps);
         if !is_first || self.stopping || self.state.deadline_mono_ms().is_some_and(|at| at <= now.mono_ms) {
@@ -69,18 +69,18 @@ impl Coordinator {
         };
         let resolution = Resolution { outcome, cause: EndCause::Client, protocol };
         let request = EndRequest { caller: Some((to, Arc::clone(command))), resolution, client: None };
-        Some(SealRound { id: id.clone(), number, request })
+        Some(SealAttempt { id: id.clone(), number, request })
     }
 
-    /// Starts the seal round, and returns the decision's step if it is ready.
+    /// Starts the seal attempt, and returns the decision's step if it is ready.
     pub(super) fn seal_early(
         &mut self,
-        round: SealRound,
+        attempt: SealAttempt,
         now: Now,
         try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
     ) -> Option<Step> {
-        let (id, turns) = (round.id.clone(), self.turns);
-        self.start_seal_round(round, now, try_seal, turn)?.enter_turn(turns).then_some(Step::Decide(id))
+        let (id, turns) = (attempt.id.clone(), self.turns);
+        self.start_seal_attempt(attempt, now, try_seal, turn)?.enter_turn(turns).then_some(Step::Decide(id))
     }
 }

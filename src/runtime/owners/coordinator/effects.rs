@@ -5,7 +5,7 @@ use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::txn::end::Resolution;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 
-use super::end_txn::SealRound;
+use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
 use super::{Coordinator, CoordinatorTurn};
 use crate::audit::AuditLines;
@@ -68,8 +68,8 @@ pub(super) struct CatalogChange {
 /// An action outside the layered state. It cannot be rolled back, so it runs only after the commit.
 #[derive(Debug)]
 pub(super) enum AfterCommit {
-    /// Starts or joins a seal round.
-    StartEnding(SealRound),
+    /// Starts or joins a seal attempt.
+    StartEnding(SealAttempt),
     Decided {
         id: TransactionalId,
         decision: Decision,
@@ -82,7 +82,7 @@ pub(super) enum AfterCommit {
         id: TransactionalId,
         waiting: WaitingRequest,
     },
-    /// Drops a seal round whose transaction is no longer open.
+    /// Drops a seal attempt whose transaction is no longer open.
     Void(TransactionalId),
     Retired(PartitionId, u64),
     Catalog(CatalogChange),
@@ -125,12 +125,12 @@ impl Coordinator {
 
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         match action {
-            AfterCommit::StartEnding(round) => self.seal_after_commit(round, now, turn),
+            AfterCommit::StartEnding(attempt) => self.seal_after_commit(attempt, now, turn),
             AfterCommit::Decided { id, decision, resolution, next } => {
                 self.on_decided(&id, decision, resolution, next, turn)
             }
             AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
-            AfterCommit::Void(id) => self.void_seal_round(&id, turn),
+            AfterCommit::Void(id) => self.void_seal_attempt(&id, turn),
             AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),
             AfterCommit::Catalog(_) => {
                 let Some(all) = changes.take() else { return };

@@ -11,7 +11,7 @@
 //! 1. **Validate.** `end_txn` checks the producer id, the epoch and the transaction's state. A repeat of a completed
 //!    decision succeeds. A timeout, a new producer (`open_txn.rs`) and an operator (`operator.rs`) join at
 //!    `request_end` with an abort that raises the epoch. From here on nothing can be added to the transaction.
-//! 2. **Seal.** `start_seal_round` sends `Seal` to each partition. `PartitionOwner::handle` closes the grant, so no
+//! 2. **Seal.** `start_seal_attempt` sends `Seal` to each partition. `PartitionOwner::handle` closes the grant, so no
 //!    later batch belongs to the transaction. The partition reports its log end to `on_sealed`, and whether the log is
 //!    on disk up to there. Seals decide nothing and can be undone. An idle partition that has flushed the
 //!    transaction's records is sealed without messages, so steps 1 to 3 usually take one turn (`early_end.rs`).
@@ -128,7 +128,7 @@ impl Coordinator {
         effects: &mut Effects,
     ) {
         self.ending_this_turn.insert(number);
-        effects.after_commit.push(AfterCommit::StartEnding(SealRound { id: id.clone(), number, request }));
+        effects.after_commit.push(AfterCommit::StartEnding(SealAttempt { id: id.clone(), number, request }));
     }
 
     /// Whether the id's transaction is being sealed, has pending markers, or has an end request from earlier in this
@@ -156,7 +156,7 @@ impl Coordinator {
 
 /// A validated request to end transaction `number`.
 #[derive(Debug)]
-pub(super) struct SealRound {
+pub(super) struct SealAttempt {
     pub(super) id: TransactionalId,
     pub(super) number: u64,
     pub(super) request: EndRequest,
@@ -166,8 +166,8 @@ pub(super) struct SealRound {
 #[derive(Debug)]
 pub(super) struct Ending {
     number: u64,
-    /// Identifies the seal round, so that late reports from an abandoned round are ignored.
-    round: u64,
+    /// Identifies the seal attempt, so that late reports from an abandoned attempt are ignored.
+    attempt: u64,
     producer_id: i64,
     seals: SortedMap<PartitionId, SealState>,
     /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
@@ -181,17 +181,17 @@ pub(super) struct Ending {
 }
 
 impl Coordinator {
-    /// Seals the transaction in all its partitions, or joins the round in progress. Returns the round if its decision
+    /// Seals the transaction in all its partitions, or joins the attempt in progress. Returns the attempt if its decision
     /// is ready. The transaction's timeout keeps running during a client's request, and is paused by a request that fences.
-    pub(super) fn start_seal_round(
+    pub(super) fn start_seal_attempt(
         &mut self,
-        SealRound { id, number, request }: SealRound,
+        SealAttempt { id, number, request }: SealAttempt,
         now: Now,
         try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
     ) -> Option<&mut Ending> {
         if self.endings.get(&id).is_some_and(|ending| ending.number == number) {
-            return self.join_seal_round(&id, request, turn);
+            return self.join_seal_attempt(&id, request, turn);
         }
         let Some((producer_id, parts)) = self.state.txns.get(&id).and_then(|txn| {
             let ongoing = txn.ongoing().filter(|ongoing| ongoing.number == number)?;
@@ -205,8 +205,8 @@ impl Coordinator {
             self.state.pause_timeout(&id);
         }
         self.events.emit(&Event::EndRequested { number, outcome, cause });
-        self.rounds = self.rounds.saturating_add(1);
-        let (round, mut seals) = (self.rounds, SortedMap::new());
+        self.attempts = self.attempts.saturating_add(1);
+        let (attempt, mut seals) = (self.attempts, SortedMap::new());
         for &part in parts.iter() {
             let end =
                 if is_in(Bug::DecisionAtReceipt) { Some(Offset::MAX) } else { try_seal(part, producer_id, number) };
@@ -214,13 +214,13 @@ impl Coordinator {
             if end.is_some() {
                 self.events.emit(&Event::Sealed { number, part });
             } else {
-                let seal = PartitionMessage::Seal { id: id.clone(), producer_id, number, round };
+                let seal = PartitionMessage::Seal { id: id.clone(), producer_id, number, attempt };
                 turn.at_once.push(Outgoing::Partition(part, seal));
             }
         }
         let ending = Ending {
             number,
-            round,
+            attempt,
             producer_id,
             seals,
             requests: [request].into(),
@@ -239,7 +239,7 @@ impl Coordinator {
         Some(ending).filter(|ending| ending.ready_decision().is_some())
     }
 
-    fn join_seal_round(
+    fn join_seal_attempt(
         &mut self,
         id: &TransactionalId,
         request: EndRequest,
@@ -260,18 +260,18 @@ impl Coordinator {
         Some(ending).filter(|ending| ending.ready_decision().is_some())
     }
 
-    /// Starts a seal round after the turn's commit. It uses messages only, because this turn's grants and other messages
+    /// Starts a seal attempt after the turn's commit. It uses messages only, because this turn's grants and other messages
     /// have not reached the partitions yet. A decision that is ready gets another turn.
-    pub(super) fn seal_after_commit(&mut self, round: SealRound, now: Now, turn: &mut CoordinatorTurn) {
-        if let Some(ending) = self.start_seal_round(round, now, &mut |_, _, _| None, turn) {
+    pub(super) fn seal_after_commit(&mut self, attempt: SealAttempt, now: Now, turn: &mut CoordinatorTurn) {
+        if let Some(ending) = self.start_seal_attempt(attempt, now, &mut |_, _, _| None, turn) {
             ending.retry_mono_ms = Some(i64::MIN);
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Wake));
         }
     }
 
     /// Records a partition's seal report, and returns the `Decide` step if the decision is now ready.
-    pub(super) fn on_sealed(&mut self, Sealed { id, number, round, part, state }: Sealed) -> Option<Step> {
-        let is_current = |ending: &&mut Ending| ending.number == number && ending.round == round;
+    pub(super) fn on_sealed(&mut self, Sealed { id, number, attempt, part, state }: Sealed) -> Option<Step> {
+        let is_current = |ending: &&mut Ending| ending.number == number && ending.attempt == attempt;
         let ending = self.endings.get_mut(&id).filter(is_current)?;
         let seal = ending.seals.get_mut(&part)?;
         if !matches!(seal, SealState::Durable(_)) {
@@ -283,10 +283,10 @@ impl Coordinator {
         (ending.ready_decision().is_some() && ending.enter_turn(self.turns)).then_some(Step::Decide(id))
     }
 
-    /// Drops a seal round whose transaction is no longer open. Its requests are validated again in the next turn.
-    pub(super) fn void_seal_round(&mut self, id: &TransactionalId, turn: &mut CoordinatorTurn) {
+    /// Drops a seal attempt whose transaction is no longer open. Its requests are validated again in the next turn.
+    pub(super) fn void_seal_attempt(&mut self, id: &TransactionalId, turn: &mut CoordinatorTurn) {
         let Some(Ending { number, requests, .. }) = self.endings.remove(id) else { return };
-        self.events.emit(&Event::SealRoundAbandoned { number });
+        self.events.emit(&Event::SealAttemptAbandoned { number });
         for (to, command) in requests.into_iter().filter_map(|request| request.caller) {
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Request(to, command)));
         }
@@ -337,7 +337,7 @@ impl Ending {
 }
 
 impl Coordinator {
-    /// Commits or aborts the transaction. This uses the current state, so the seal round is void if the transaction has
+    /// Commits or aborts the transaction. This uses the current state, so the seal attempt is void if the transaction has
     /// ended in another way since the request.
     pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
         let Some(ending) = self.endings.get(id) else { return };
@@ -389,7 +389,7 @@ impl Coordinator {
         effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now });
     }
 
-    /// Finishes the seal round after its decision is stored. Requests for this outcome now wait for the markers, and
+    /// Finishes the seal attempt after its decision is stored. Requests for this outcome now wait for the markers, and
     /// the others are validated again.
     pub(super) fn on_decided(
         &mut self,
@@ -453,7 +453,7 @@ impl Coordinator {
     /// backoff.
     pub(super) fn on_decision_refused(&mut self, id: &TransactionalId, now: Now) -> Vec<Outgoing> {
         let Some(mut ending) = self.endings.remove(id) else { return Vec::new() };
-        self.events.emit(&Event::SealRoundAbandoned { number: ending.number });
+        self.events.emit(&Event::SealAttemptAbandoned { number: ending.number });
         // A client or operator that is refused must not find later that its request took effect.
         let is_kept = |request: &EndRequest| {
             let is_operator = request
@@ -497,7 +497,7 @@ impl Coordinator {
         for decision_id in self.state.due_decisions(now.mono_ms).collect::<SmallVec<[u64; 8]>>() {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;
-            let send = if is_wide { Outgoing::Bulk } else { Outgoing::Partition };
+            let send = if is_wide { Outgoing::Background } else { Outgoing::Partition };
             for (part, marker) in pending.due(now.mono_ms) {
                 let request = pending.request(&marker, self.settings.incarnation, marker.state.tries() > 0);
                 if self.first_unflushed.contains(&part) {
@@ -506,7 +506,7 @@ impl Coordinator {
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
                     turn.held.push(send(part, message));
                 } else {
-                    is_wide.then(|| turn.bulk.insert(part));
+                    is_wide.then(|| turn.background.insert(part));
                     turn.markers.entry(part).or_insert_with(|| Vec::with_capacity(4)).push((decision_id, request));
                 }
             }

@@ -106,8 +106,8 @@ pub struct Coordinator {
     turns: u64,
     /// Empty lists whose memory the next turn uses again.
     spare_effects: Effects,
-    /// The number of seal rounds started so far.
-    rounds: u64,
+    /// The number of seal attempts started so far.
+    attempts: u64,
     /// Partitions whose `transactional` flag, or the retirement of whose last marker, is not flushed yet. All their grants
     /// wait for that flush.
     first_unflushed: SortedSet<PartitionId>,
@@ -125,8 +125,8 @@ pub struct Coordinator {
     completed: Vec<u64>,
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
-    /// The courier, while it waits for dead letters.
-    courier: Option<ReplyTo>,
+    /// The dead-letter writer, while it waits for dead letters.
+    letter_writer: Option<ReplyTo>,
     disk_full: Option<String>,
     /// Set during shutdown, when no request may be left waiting.
     stopping: bool,
@@ -161,8 +161,8 @@ pub struct CoordinatorTurn {
     pub concerns_groups: bool,
     /// The markers to write in each partition, with their decision ids. They must follow those commits in the journal.
     pub markers: SortedMap<PartitionId, Vec<(u64, MarkerRequest)>>,
-    /// Those of these partitions that belong to a wide transaction. See [`Outgoing::Bulk`].
-    pub bulk: SortedSet<PartitionId>,
+    /// Those of these partitions that belong to a wide transaction. See [`Outgoing::Background`].
+    pub background: SortedSet<PartitionId>,
     /// How many commits the turn made. It is more than one only on a full disk.
     pub commits: u64,
     /// The last commit, encoded for the journal.
@@ -219,7 +219,7 @@ impl Coordinator {
             ending_this_turn: SortedSet::new(),
             turns: 0,
             spare_effects: Effects::default(),
-            rounds: 0,
+            attempts: 0,
             first_unflushed: SortedSet::new(),
             waiting: SortedMap::new(),
             unconfirmed: SortedSet::new(),
@@ -227,7 +227,7 @@ impl Coordinator {
             completed: Vec::new(),
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
-            courier: None,
+            letter_writer: None,
             disk_full: None,
             stopping: false,
             faults: None,
@@ -276,8 +276,8 @@ impl Coordinator {
             self.refuse_waiters(&mut turn);
         }
         let woken = self.state.wake_share_fetches(&self.settings.groups);
-        let courier = self.courier.take_if(|_| self.state.owes_letters());
-        turn.held.extend(woken.into_iter().chain(courier).map(|to| Outgoing::Reply(to, Reply::Done)));
+        let letter_writer = self.letter_writer.take_if(|_| self.state.owes_letters());
+        turn.held.extend(woken.into_iter().chain(letter_writer).map(|to| Outgoing::Reply(to, Reply::Done)));
         if self.state.is_sweeping() {
             self.next_upkeep_mono_ms = now.mono_ms;
         }
@@ -359,7 +359,7 @@ impl Coordinator {
                     self.retiring.push((part, decision_id));
                 }
             }
-            CoordinatorMessage::Checkpoint(part, point, log_start) => {
+            CoordinatorMessage::RecoveryPoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
             }
             CoordinatorMessage::MoveLogStart(moved) => steps.push(Step::MoveLogStart(moved)),
@@ -444,7 +444,7 @@ impl Coordinator {
     }
 
     fn store_one_by_one(&mut self, steps: &[Step], now: Now) -> Result<Vec<Effects>, StoreError> {
-        // The `Unseal` of a refused decision must be sent before another step starts a new seal round. A grant reopened
+        // The `Unseal` of a refused decision must be sent before another step starts a new seal attempt. A grant reopened
         // after the new seal would admit batches that the next decision does not cover.
         let (mut undone, mut all) = (Vec::new(), Vec::with_capacity(steps.len()));
         let reason = self.disk_full.take();

@@ -132,7 +132,7 @@ impl Coordinator {
     /// Runs the requests again that were waiting for a transaction that the reset deleted.
     pub(super) fn on_reset(&mut self, summary: ResetSummary, now: Now, turn: &mut CoordinatorTurn) {
         for (id, number) in summary.open {
-            self.void_seal_round(&id, turn);
+            self.void_seal_attempt(&id, turn);
             self.events.emit(&Event::Discarded { number });
             turn.at_once.extend(self.retry_waiting(&id));
         }

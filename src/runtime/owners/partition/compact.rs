@@ -37,7 +37,7 @@ impl PartitionOwner {
                     self.roll_for_compaction(now, buffer)?;
                 }
                 let (reader, stable, producers) = (self.log.reader(), self.stable_end(), self.engine.last_writes());
-                let prepared = Prepared { reader, stable, settled: stable, producers };
+                let prepared = Prepared { reader, stable, durably_stable: stable, producers };
                 self.preparing = Some(Preparing { at: self.engine.log_end(), prepared, to });
                 self.store_point(buffer);
             }
@@ -68,7 +68,7 @@ impl PartitionOwner {
         if let Some(Preparing { mut prepared, to, .. }) =
             self.preparing.take_if(|wanted| wanted.at <= point.snapshot_at)
         {
-            prepared.settled = prepared.stable.min(point.active_base);
+            prepared.durably_stable = prepared.stable.min(point.active_base);
             // The send fails only if the cleaner has given up.
             drop(to.send(Answer::Prepared(prepared)));
         }

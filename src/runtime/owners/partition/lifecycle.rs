@@ -325,9 +325,9 @@ impl Lifecycle {
             if let PartitionMessage::Unseal { producer_id, .. } = message {
                 self.seals.remove(producer_id);
             }
-            let PartitionMessage::Seal { id, producer_id, number, round } = message else { return true };
-            let (id, producer_id, number, round) = (id.clone(), *producer_id, *number, *round);
-            self.seals.insert(producer_id, PartitionMessage::Seal { id, producer_id, number, round });
+            let PartitionMessage::Seal { id, producer_id, number, attempt } = message else { return true };
+            let (id, producer_id, number, attempt) = (id.clone(), *producer_id, *number, *attempt);
+            self.seals.insert(producer_id, PartitionMessage::Seal { id, producer_id, number, attempt });
             !self.known_open.iter().flatten().any(|open| open.id == producer_id)
         });
         messages

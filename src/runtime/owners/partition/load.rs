@@ -21,8 +21,8 @@ use oncelog_store::log::{
     end_of, span_of, write_topic_id,
 };
 
-use super::checkpoint::UnverifiedBytes;
 use super::published::{Availability, Published, SharedPartition};
+use super::recovery_point::UnverifiedBytes;
 use super::traffic::TrafficCounter;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
 use crate::messages::PartitionConfig;

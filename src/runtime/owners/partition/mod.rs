@@ -3,7 +3,6 @@
 //! The high watermark and the last stable offset are *published* only when a turn's data is on disk. Replies that wait
 //! for the disk are sent after that, so a client that fetches after such a response finds the records.
 
-mod checkpoint;
 mod compact;
 pub mod lifecycle;
 pub mod load;
@@ -11,6 +10,7 @@ pub mod ownerless;
 pub mod producer_count;
 pub mod published;
 pub mod readable;
+mod recovery_point;
 mod traffic;
 mod trim;
 pub mod turn;
@@ -33,13 +33,13 @@ use crate::events::Events;
 use crate::messages::{Outgoing, PartitionConfig};
 use crate::owners::backup::Backups;
 use crate::owners::group_commit::GroupCommit;
-use checkpoint::UnverifiedBytes;
-pub use checkpoint::{UnverifiedTotal, checkpoint_bytes_within};
 use published::{Published, SharedPartition};
+use recovery_point::UnverifiedBytes;
+pub use recovery_point::{UnverifiedTotal, recovery_point_bytes_within};
 use traffic::TrafficCounter;
 
-/// The number of unverified bytes at which a partition writes a recovery point. See `checkpoint`.
-pub const CHECKPOINT_BYTES: u64 = 64 << 20;
+/// The number of unverified bytes at which a partition writes a recovery point. See `recovery_point`.
+pub const RECOVERY_POINT_BYTES: u64 = 64 << 20;
 
 /// The settings and services that all partitions share.
 #[derive(Clone)]
@@ -49,8 +49,8 @@ pub struct PartitionSettings {
     /// The leader epochs that the logs may hold.
     pub starts: Incarnations,
     pub config: Arc<Config>,
-    /// [`CHECKPOINT_BYTES`], except with a small cache in cluster mode, and in tests.
-    pub checkpoint_bytes: u64,
+    /// [`RECOVERY_POINT_BYTES`], except with a small cache in cluster mode, and in tests.
+    pub recovery_point_bytes: u64,
     pub unverified: Arc<UnverifiedTotal>,
     /// How many producers all open partitions remember.
     pub producers: Arc<AtomicUsize>,
@@ -68,7 +68,7 @@ pub const LIGHT_BYTES: usize = 64 << 10;
 ///
 /// 1. `load` opens the files, and reads them again after a failed write.
 /// 2. `turn` handles the mailbox: appends, grants, seals and markers.
-/// 3. `checkpoint` writes a recovery point at the beginning of a turn, if one is due.
+/// 3. `write_recovery_point` writes a recovery point at the beginning of a turn, if one is due.
 /// 4. `trim` moves the log start, when a turn finds a message of retention or DeleteRecords.
 /// 5. `compact` serves the cleaner, which compacts the log on its own thread.
 ///
@@ -93,7 +93,7 @@ pub struct PartitionOwner {
     /// A producer snapshot that becomes a recovery point when the log is on disk up to its offset.
     next_point: Option<(Offset, Vec<u8>)>,
     unverified: UnverifiedBytes,
-    postponed: Option<checkpoint::Postponed>,
+    postponed: Option<recovery_point::Postponed>,
     traffic: TrafficCounter,
     last_turn: Now,
     next_expiry_mono_ms: i64,

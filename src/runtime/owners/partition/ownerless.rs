@@ -39,8 +39,8 @@ fn reply_without_owner(
         PartitionMessage::LogStartStored { to, .. } | PartitionMessage::LogStartRefused { to } => {
             to.map(|to| Outgoing::Reply(to, refused))
         }
-        PartitionMessage::Seal { id, number, round, .. } => {
-            Some(seal_report(Sealed { id, number, round, part, state: SealState::Requested }, state))
+        PartitionMessage::Seal { id, number, attempt, .. } => {
+            Some(seal_report(Sealed { id, number, attempt, part, state: SealState::Requested }, state))
         }
         PartitionMessage::WriteMarkers(requests) => {
             let decision_ids = requests.into_iter().map(|(decision_id, _)| decision_id).collect();

@@ -141,9 +141,9 @@ impl PartitionOwner {
         self.next_point = None;
         self.flush_for_point()?;
         let frees_space = self.log.drops_below(log_start);
-        let point = match self.log.checkpoint(&snapshot, at) {
+        let point = match self.log.write_recovery_point(&snapshot, at) {
             Err(StoreError::Full(_)) if frees_space && self.settings.space.spend_reserve()? => {
-                self.log.checkpoint(&snapshot, at)
+                self.log.write_recovery_point(&snapshot, at)
             }
             made => made,
         };

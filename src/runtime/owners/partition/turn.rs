@@ -115,7 +115,7 @@ impl PartitionOwner {
         let is_wake = |message: &PartitionMessage| matches!(message, PartitionMessage::Load);
         if messages.iter().any(writes) || messages.iter().any(is_wake) && self.is_far_behind() {
             buffer.batches = Vec::with_capacity(messages.len().max(4));
-            self.checkpoint_if_due(&mut turn)?;
+            self.write_point_if_due(&mut turn)?;
         }
         self.expire_producers(now);
         self.last_turn = now;
@@ -170,7 +170,7 @@ impl PartitionOwner {
         });
         bytes == 0
             || bytes <= LIGHT_BYTES
-                && !self.is_checkpoint_due()
+                && !self.is_point_due()
                 && self.log.can_append_inline(last, bytes as u64, now.wall_ms)
     }
 
@@ -185,10 +185,10 @@ impl PartitionOwner {
             PartitionMessage::Append(append) => self.admit(*append, now, buffer),
             PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, now),
             PartitionMessage::Grant(grant) => self.grant(grant),
-            PartitionMessage::Seal { id, producer_id, number, round } => {
+            PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());
                 self.seal(producer_id, number);
-                buffer.seals.push((Sealed { id, number, round, part: self.part, state: SealState::Requested }, end));
+                buffer.seals.push((Sealed { id, number, attempt, part: self.part, state: SealState::Requested }, end));
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             PartitionMessage::WriteMarkers(requests) => {
@@ -386,7 +386,7 @@ impl PartitionOwner {
         if buffer.batches.is_empty() && self.shared.synced_end() >= self.engine.log_end() {
             // After a clean shutdown, the largest timestamp is read from the indexes alone.
             self.log.close_time_index();
-            return self.checkpoint(&self.engine.snapshot(), self.engine.log_end(), turn);
+            return self.write_recovery_point(&self.engine.snapshot(), self.engine.log_end(), turn);
         }
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Close)));
         Ok(())
@@ -425,7 +425,8 @@ impl PartitionOwner {
             let is_small = appended.bytes <= self.source.disk.sizes().entry_bytes as u64 && !job.has_new_segment();
             let batches = is_small.then(|| std::mem::take(&mut buffer.batches));
             let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
-            let is_point = |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::Checkpoint(..)));
+            let is_point =
+                |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::RecoveryPoint(..)));
             let needs_rows = is_transactional || turn.at_once.iter().any(is_point);
             turn.sync = Some(PendingFlush { part: self.part, job, batches, needs_rows, view });
         }

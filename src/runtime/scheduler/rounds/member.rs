@@ -12,14 +12,14 @@ use super::Rounds;
 
 /// Lets a connection choose where it is polled. It begins on its own task.
 #[derive(Debug, Default)]
-pub struct Seat {
+pub struct Placement {
     wants_round: AtomicBool,
     /// Whether a round is running the current poll.
     is_in_round: AtomicBool,
     is_banned: AtomicBool,
 }
 
-impl Seat {
+impl Placement {
     /// The next polls may be in rounds, so they must be short.
     pub fn join_rounds(&self) {
         self.wants_round.store(!self.is_banned.load(Ordering::Relaxed), Ordering::Relaxed);
@@ -53,7 +53,7 @@ type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 pub(super) struct Member {
     rounds: Arc<Rounds>,
-    seat: Arc<Seat>,
+    placement: Arc<Placement>,
     /// `None` once it is complete or canceled.
     work: Mutex<Option<Work>>,
     /// The waker is that of the member's own task.
@@ -82,10 +82,10 @@ impl Drop for Membership {
 }
 
 impl Rounds {
-    /// Runs `work` to its end, in the places that it chooses through `seat`.
-    pub async fn serve(self: Arc<Self>, seat: Arc<Seat>, work: Work) {
+    /// Runs `work` to its end, in the places that it chooses through `placement`.
+    pub async fn serve(self: Arc<Self>, placement: Arc<Placement>, work: Work) {
         let state = Mutex::new((Schedule::DueOnTask, Waker::noop().clone()));
-        let membership = Membership(Arc::new(Member { rounds: self, seat, work: Mutex::new(Some(work)), state }));
+        let membership = Membership(Arc::new(Member { rounds: self, placement, work: Mutex::new(Some(work)), state }));
         poll_fn(|context| {
             let member = &membership.0;
             member.state.lock().1.clone_from(context.waker());
@@ -110,7 +110,7 @@ impl Member {
             schedule if *schedule == due => *schedule = Schedule::Polled,
             _ => return false,
         }
-        self.seat.is_in_round.store(due == Schedule::DueInRound, Ordering::Relaxed);
+        self.placement.is_in_round.store(due == Schedule::DueInRound, Ordering::Relaxed);
         let (waker, mut work) = (Waker::from(Arc::clone(self)), self.work.lock());
         drop(work.take_if(|work| work.as_mut().poll(&mut Context::from_waker(&waker)).is_ready()));
         let is_complete = work.is_none();
@@ -137,7 +137,7 @@ impl Wake for Member {
             Schedule::DueInRound | Schedule::DueOnTask | Schedule::PolledAndWoken | Schedule::Complete => return,
         }
         // The lock is released first, because the woken thread needs it at once.
-        if self.seat.wants_round.load(Ordering::Relaxed) {
+        if self.placement.wants_round.load(Ordering::Relaxed) {
             state.0 = Schedule::DueInRound;
             drop(state);
             if self.rounds.offer_connection(self) {

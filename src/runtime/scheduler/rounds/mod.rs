@@ -36,7 +36,7 @@ use oncelog_clock::Clock;
 use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
 use member::Member;
-pub use member::Seat;
+pub use member::Placement;
 
 /// A round takes at most this many connections, and twice as many partitions.
 const MAX_CONNECTIONS: usize = 64;
@@ -67,7 +67,7 @@ struct Queue {
     /// The highest urgency among the partitions, if there is any.
     partitions_due: Option<Urgency>,
     coordinator_due: Option<Urgency>,
-    /// Whether the journal is flushing a group that several turns share.
+    /// Whether the journal is flushing a frame that several turns share.
     is_flushing: bool,
     thread: Thread,
 }

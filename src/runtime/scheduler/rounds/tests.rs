@@ -31,10 +31,10 @@ struct Connection {
 
 impl Connection {
     /// Returns a connection whose last request was light.
-    fn seated(rounds: &Arc<Rounds>) -> Self {
+    fn placed(rounds: &Arc<Rounds>) -> Self {
         let (requests, mut incoming) = unbounded_channel();
-        let (seat, handled) = (Arc::new(Seat::default()), Arc::new(Mutex::new(Vec::new())));
-        let (own, log) = (Arc::clone(&seat), Arc::clone(&handled));
+        let (placement, handled) = (Arc::new(Placement::default()), Arc::new(Mutex::new(Vec::new())));
+        let (own, log) = (Arc::clone(&placement), Arc::clone(&handled));
         let work = async move {
             own.join_rounds();
             while let Some(request) = incoming.recv().await {
@@ -44,7 +44,7 @@ impl Connection {
                 log.lock().push(request);
             }
         };
-        let task = Box::pin(Arc::clone(rounds).serve(seat, Box::pin(work)));
+        let task = Box::pin(Arc::clone(rounds).serve(placement, Box::pin(work)));
         let mut connection = Self { requests, handled, task, wakes: Arc::default() };
         assert!(connection.run_task().is_pending());
         connection
@@ -74,7 +74,7 @@ fn poll_connections(rounds: &Rounds) {
 #[test]
 fn a_round_handles_a_light_request_and_leaves_a_heavy_one_to_the_task() {
     let rounds = open();
-    let mut connection = Connection::seated(&rounds);
+    let mut connection = Connection::placed(&rounds);
     connection.requests.send(Request::Light).unwrap();
     assert!(connection.run_task().is_pending());
     assert_eq!(connection.seen(), (vec![], 0), "it is due in one place only");
@@ -89,11 +89,12 @@ fn a_round_handles_a_light_request_and_leaves_a_heavy_one_to_the_task() {
 }
 
 #[test]
-fn a_seat_that_avoids_rounds_cannot_join_them_again() {
-    let (rounds, seat, (send, receive)) = (open(), Arc::new(Seat::default()), tokio::sync::oneshot::channel());
-    seat.avoid_rounds();
-    seat.join_rounds();
-    let mut task = pin!(Arc::clone(&rounds).serve(seat, Box::pin(async { receive.await.unwrap() })));
+fn a_placement_that_avoids_rounds_cannot_join_them_again() {
+    let (rounds, placement, (send, receive)) =
+        (open(), Arc::new(Placement::default()), tokio::sync::oneshot::channel());
+    placement.avoid_rounds();
+    placement.join_rounds();
+    let mut task = pin!(Arc::clone(&rounds).serve(placement, Box::pin(async { receive.await.unwrap() })));
     let mut context = Context::from_waker(Waker::noop());
     assert!(task.as_mut().poll(&mut context).is_pending());
     send.send(()).unwrap();
@@ -103,7 +104,7 @@ fn a_seat_that_avoids_rounds_cannot_join_them_again() {
 #[test]
 fn connections_beyond_the_size_of_a_round_run_on_their_tasks() {
     let rounds = open();
-    let connections: Vec<_> = (0..MAX_CONNECTIONS + 2).map(|_| Connection::seated(&rounds)).collect();
+    let connections: Vec<_> = (0..MAX_CONNECTIONS + 2).map(|_| Connection::placed(&rounds)).collect();
     connections.iter().for_each(|connection| connection.requests.send(Request::Light).unwrap());
     poll_connections(&rounds);
     for (at, mut connection) in connections.into_iter().enumerate() {
@@ -118,7 +119,7 @@ fn connections_beyond_the_size_of_a_round_run_on_their_tasks() {
 fn closed_rounds_finish_what_is_queued_and_take_no_more() {
     let rounds = open();
     let next = || rounds.poll_work(&Context::from_waker(Waker::noop()));
-    let (early, late) = (Connection::seated(&rounds), Connection::seated(&rounds));
+    let (early, late) = (Connection::placed(&rounds), Connection::placed(&rounds));
     assert_eq!(next(), Poll::Pending);
     early.requests.send(Request::Light).unwrap();
     rounds.close();
@@ -133,7 +134,7 @@ fn closed_rounds_finish_what_is_queued_and_take_no_more() {
 #[test]
 fn the_task_ends_when_its_work_ends_in_a_round() {
     let rounds = open();
-    let mut connection = Connection::seated(&rounds);
+    let mut connection = Connection::placed(&rounds);
     connection.requests = unbounded_channel().0;
     poll_connections(&rounds);
     assert_eq!((connection.seen().1, connection.run_task()), (1, Poll::Ready(())));
@@ -142,7 +143,7 @@ fn the_task_ends_when_its_work_ends_in_a_round() {
 #[test]
 fn the_work_of_a_canceled_task_is_dropped_although_it_is_queued() {
     let rounds = open();
-    let Connection { requests, handled, task, .. } = Connection::seated(&rounds);
+    let Connection { requests, handled, task, .. } = Connection::placed(&rounds);
     requests.send(Request::Light).unwrap();
     drop(task);
     assert!(requests.is_closed());

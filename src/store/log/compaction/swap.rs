@@ -24,8 +24,8 @@ use oncelog_engine::log::segments::{FileKind, file_name};
 
 use super::PROGRESS_FILE;
 use crate::StoreError;
-use crate::log::checkpoint::{replace, snapshots};
 use crate::log::open::size_of_segment;
+use crate::log::recovery_point::{replace, snapshots};
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::window::{Walked, as_u64};
 use crate::log::{FileState, Log, LogReader, ReadMode};

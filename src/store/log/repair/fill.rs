@@ -393,15 +393,15 @@ impl Planner<'_> {
 
     fn finish(self) -> LogPlan {
         let Self { files, state, outcomes, losses, mut plan, .. } = self;
-        let settled = outcomes.finish();
+        let resolved = outcomes.finish();
         let synced = state.facts.point.map_or(0, |point| point.synced_offset);
         for loss in &losses {
             let part = plan.edits.0.get_mut(loss.at.0).and_then(|edit| edit.with.get_mut(loss.at.1));
-            part.into_iter().for_each(|part| *part = Part::Bytes(loss.encode(files, &settled.markers, synced)));
+            part.into_iter().for_each(|part| *part = Part::Bytes(loss.encode(files, &resolved.markers, synced)));
         }
-        plan.markers = settled.markers.iter().map(|(at, (producer, outcome))| (*at, producer.id, *outcome)).collect();
-        (plan.incomplete, plan.unknown) = (settled.incomplete, settled.unknown);
-        plan.obstacle = settled.unplaced.first().map(|id| {
+        plan.markers = resolved.markers.iter().map(|(at, (producer, outcome))| (*at, producer.id, *outcome)).collect();
+        (plan.incomplete, plan.unknown) = (resolved.incomplete, resolved.unknown);
+        plan.obstacle = resolved.unplaced.first().map(|id| {
             format!(
                 "its files disagree on the transactions of producer id {id}: the lost offsets have no room for a marker"
             )

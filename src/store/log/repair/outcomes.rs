@@ -67,11 +67,11 @@ pub(super) struct Outcomes<'a> {
     /// The snapshots below this offset have been compared with `open`.
     snapshots_from: Offset,
     wanted: Vec<Wanted>,
-    settled: Settled,
+    resolved: Resolved,
 }
 
 #[derive(Default)]
-pub(super) struct Settled {
+pub(super) struct Resolved {
     pub(super) markers: SortedMap<Offset, (Producer, Outcome)>,
     pub(super) incomplete: Vec<Incomplete>,
     /// The transactions whose outcome nothing tells, by producer id and first offset.
@@ -83,7 +83,7 @@ pub(super) struct Settled {
 impl<'a> Outcomes<'a> {
     pub(super) fn new(evidence: &'a Evidence, state: &'a LogState<'a>) -> Self {
         let (losses, writers, open, wanted) = (Vec::new(), SortedMap::new(), SortedMap::new(), Vec::new());
-        Self { evidence, state, losses, writers, open, snapshots_from: 0, wanted, settled: Settled::default() }
+        Self { evidence, state, losses, writers, open, snapshots_from: 0, wanted, resolved: Resolved::default() }
     }
 
     pub(super) fn open_producers(&self) -> Vec<Producer> {
@@ -184,7 +184,7 @@ impl<'a> Outcomes<'a> {
         self.snapshots_from = offset.saturating_add(1);
     }
 
-    /// Settles the producer's stretches, from the last one back. `marker` is the surviving marker that follows them.
+    /// Resolves the producer's stretches, from the last one back. `marker` is the surviving marker that follows them.
     fn close(&mut self, producer_id: i64, marker: Option<(Offset, Outcome)>) {
         let stretches = self.open.remove(&producer_id).unwrap_or_default();
         let mut outcome = marker.map(|(_, outcome)| outcome);
@@ -199,7 +199,7 @@ impl<'a> Outcomes<'a> {
                 (stretch.losses.0..stretch.losses.1.unwrap_or(self.losses.len()), self.wanted.len());
             let mut state = stretch.state;
             if !losses.is_empty() {
-                outcome = self.settle(stretch, losses, outcome, ended_by);
+                outcome = self.resolve(stretch, losses, outcome, ended_by);
                 state = if later.is_none() { state.max(Records::MayLackSome) } else { state };
             }
             let is_same = |(_, of, _): &mut (_, Option<Outcome>, _)| *of == outcome && markers == self.wanted.len();
@@ -216,13 +216,13 @@ impl<'a> Outcomes<'a> {
         let is_deleted = state == Records::LackAll && offset < self.state.facts.log_start;
         if state != Records::Complete && !is_deleted && outcome != Some(Outcome::Abort) {
             let is_certain = state != Records::MayLackSome;
-            self.settled.incomplete.push(Incomplete { producer_id, offset, outcome, is_certain });
+            self.resolved.incomplete.push(Incomplete { producer_id, offset, outcome, is_certain });
         }
     }
 
     /// Returns the outcome of a stretch that the `losses` with these numbers follow, and asks for a marker if it needs
     /// one. Without a marker it would end as `otherwise` says. It is known to have ended below `ended_by`.
-    fn settle(
+    fn resolve(
         &mut self,
         stretch: &Stretch,
         losses: Range<usize>,
@@ -269,7 +269,7 @@ impl<'a> Outcomes<'a> {
                 Some(Some(outcome)) => *outcome,
                 Some(None) => return otherwise,
                 None => {
-                    self.settled.unknown.push((id, stretch.first));
+                    self.resolved.unknown.push((id, stretch.first));
                     return Some(Outcome::Abort);
                 }
             },
@@ -282,27 +282,27 @@ impl<'a> Outcomes<'a> {
 
     /// Gives each marker a lost offset. Those of the transaction indexes get their own, and the others the earliest that
     /// is free, which no consumer can tell from the true one.
-    pub(super) fn finish(mut self) -> Settled {
+    pub(super) fn finish(mut self) -> Resolved {
         for id in self.open.keys().copied().collect::<Vec<_>>() {
             self.close(id, None);
         }
-        let Self { evidence, losses, writers, mut wanted, mut settled, .. } = self;
+        let Self { evidence, losses, writers, mut wanted, mut resolved, .. } = self;
         let is_lost = |offset: &Offset| {
             losses.get(losses.partition_point(|loss| loss.end <= *offset)).is_some_and(|loss| loss.contains(offset))
         };
         for (id, offset) in evidence.aborted.keys().filter(|(_, offset)| is_lost(offset)) {
             let producer = Producer { id: *id, epoch: writers.get(id).map_or(0, |writer| writer.epoch) };
-            settled.markers.insert(*offset, (producer, Outcome::Abort));
+            resolved.markers.insert(*offset, (producer, Outcome::Abort));
         }
         sort_by_key(&mut wanted, |wanted| wanted.offsets.end);
         for Wanted { producer, outcome, offsets } in wanted {
             let within = |loss: &Range<Offset>| loss.start.max(offsets.start)..loss.end.min(offsets.end);
-            match losses.iter().flat_map(within).find(|offset| !settled.markers.contains_key(offset)) {
-                Some(offset) => settled.markers.extend([(offset, (producer, outcome))]),
-                None => settled.unplaced.push(producer.id),
+            match losses.iter().flat_map(within).find(|offset| !resolved.markers.contains_key(offset)) {
+                Some(offset) => resolved.markers.extend([(offset, (producer, outcome))]),
+                None => resolved.unplaced.push(producer.id),
             }
         }
-        sort_by_key(&mut settled.incomplete, |incomplete| incomplete.offset);
-        settled
+        sort_by_key(&mut resolved.incomplete, |incomplete| incomplete.offset);
+        resolved
     }
 }

@@ -30,7 +30,7 @@ fn recovered(log: &Log, state: &State) -> Recovered {
 fn torn(seed: u64) -> (Rig, MemDisk) {
     let mut rig = Rig::new();
     busy(&mut rig, 60, seed);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 60, seed + 1);
     rig.sync();
     let disk = rig.disk.crash(PowerCut::LoseNothing);

@@ -104,9 +104,9 @@ fn sync_jobs_report_their_end() {
     rig.log.record_synced(2);
     assert_eq!(rig.log.synced_offset(), 2);
     let snapshot = rig.state.0.snapshot();
-    assert_eq!(rig.log.checkpoint(&snapshot, 5).unwrap(), None, "only over synced bytes");
+    assert_eq!(rig.log.write_recovery_point(&snapshot, 5).unwrap(), None, "only over synced bytes");
     rig.log.record_synced(5);
-    let point = rig.log.checkpoint(&snapshot, 5).unwrap().unwrap();
+    let point = rig.log.write_recovery_point(&snapshot, 5).unwrap().unwrap();
     assert_eq!((point.active_base, point.synced_offset, point.snapshot_at), (0, 5, 5));
     assert_eq!(rig.log.unverified_bytes(), 0);
 }

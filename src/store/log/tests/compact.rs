@@ -98,7 +98,7 @@ impl Compacted {
             }
             Act::Wait(ms) => self.now_ms += ms,
             Act::Compact(map_bytes) => {
-                self.rig.checkpoint();
+                self.rig.write_recovery_point();
                 let end = self.clean_end();
                 self.compact(PassLimits { map_bytes: *map_bytes, ..LIMITS }).unwrap();
                 self.compact_model(end);
@@ -302,7 +302,7 @@ fn a_segment_that_recovery_has_indexed_keeps_its_largest_timestamp() {
     for batches in 1..=24 {
         let writes = vec![Act::Write(None, 0, vec![(0, true)]); batches];
         let mut log = Compacted::after(&[writes, vec![Act::Roll, Act::Restart(true)]].concat());
-        log.rig.checkpoint();
+        log.rig.write_recovery_point();
         log.play(&Act::Restart(true));
         log.check();
     }

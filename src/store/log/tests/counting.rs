@@ -157,7 +157,7 @@ fn startup_reads_little_more_than_the_unverified_bytes() {
         for _ in 0..3_000 {
             rig.append_data(1, 1_000, None);
         }
-        rig.checkpoint();
+        rig.write_recovery_point();
         let segments = rig.log.extents().len() as u64;
         assert!(segments >= 3);
         let before = rig.log.next_offset();

@@ -3,19 +3,19 @@ use crate::faults::{DiskFault, Operation, Rule};
 use crate::mem_disk::PowerCut;
 
 /// The new recovery point is never stored, so the previous one must still work.
-fn checkpoint_without_point(rig: &mut Rig) {
+fn write_unstored_point(rig: &mut Rig) {
     let stored = rig.point;
-    rig.checkpoint();
+    rig.write_recovery_point();
     rig.point = stored;
 }
 
-/// The power fails in the middle of a checkpoint.
-fn fail_checkpoint(rig: &mut Rig, seed: u64) {
+/// The power fails in the middle of a recovery point.
+fn fail_recovery_point(rig: &mut Rig, seed: u64) {
     rig.sync();
     let after = u32::try_from(seed / 3 % 9).unwrap();
     rig.disk.faults().add(Rule { after, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
     let snapshot = rig.state.0.snapshot();
-    if let Ok(point) = rig.log.checkpoint(&snapshot, rig.log.next_offset()) {
+    if let Ok(point) = rig.log.write_recovery_point(&snapshot, rig.log.next_offset()) {
         rig.point = point;
     }
 }
@@ -27,14 +27,14 @@ fn live_and_crash(seed: u64) {
     for step in 0..steps {
         busy(&mut rig, 15, seed * 31 + step);
         match (seed + step * 5) % 6 {
-            0 => rig.checkpoint(),
+            0 => rig.write_recovery_point(),
             1 | 2 => rig.sync(),
-            3 => checkpoint_without_point(&mut rig),
+            3 => write_unstored_point(&mut rig),
             _ => {}
         }
     }
     if seed.is_multiple_of(3) {
-        fail_checkpoint(&mut rig, seed);
+        fail_recovery_point(&mut rig, seed);
     }
     let synced = rig.log.synced_offset();
     let cut = match seed % 10 {
@@ -71,7 +71,7 @@ fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
     assert_eq!(again.next_offset, end, "seed {seed}");
     let mut rig = Rig { disk, log, ..rig };
     busy(&mut rig, 30, seed + 7);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let end = rig.log.next_offset();
     assert_eq!(split(&read_all(&rig.log.reader(), end)), rig.batches, "seed {seed}");
     let (log, ..) = rig.reopened(&rig.disk.crash(PowerCut::LoseAll), end).unwrap();

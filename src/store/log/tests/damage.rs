@@ -27,7 +27,7 @@ fn salvage(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Salvaged, State), Sto
 fn grown(seed: u64) -> Rig {
     let mut rig = Rig::new();
     busy(&mut rig, 80, seed);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 80, seed + 1);
     rig.sync();
     rig
@@ -104,7 +104,7 @@ fn bytes_below(rig: &Rig, end: Offset) -> Vec<u8> {
 fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_70() {
     let mut rig = grown(22);
     busy(&mut rig, 120, 5);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let end = rig.log.next_offset();
     let segments = rig.log.extents();
     assert!(segments.len() > 6);

@@ -11,7 +11,7 @@ fn a_directory_for_kafkas_tools() {
     let log = Log::create(disk.clone(), Path::new(DIR), TOPIC, 1, SETTINGS).unwrap();
     let mut rig = Rig { log, ..Rig::new() };
     busy(&mut rig, 200, 11);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 100, 12);
     rig.sync();
 
@@ -56,5 +56,5 @@ fn a_compacted_directory_for_kafkas_tools() {
     assert!(headers.iter().any(|header| header.has_delete_horizon() && header.is_control()));
     assert!(headers.iter().any(|header| header.has_delete_horizon() && !header.is_control()));
     assert!((0..=4).all(|codec| headers.iter().any(|header| header.codec() == codec && header.count == 1)));
-    log.rig.checkpoint();
+    log.rig.write_recovery_point();
 }

@@ -17,7 +17,7 @@ struct Sample {
 impl Sample {
     fn of(mut rig: Rig) -> Self {
         rig.log.close_time_index();
-        rig.checkpoint();
+        rig.write_recovery_point();
         let (reader, end) = (rig.log.reader(), rig.log.next_offset());
         let aborted = reader.aborted(0, end, ReadMode::Block).unwrap().unwrap();
         let logs = paths(&rig.disk, ".log").into_iter().flat_map(|path| rig.disk.content(&path).unwrap());
@@ -176,7 +176,7 @@ fn damage_before_a_marker_does_not_make_startup_forget_its_abort() {
     rig.append(rig.end(7, Outcome::Abort));
     // Startup finds the batch after the snapshot through the offset index, and so does not meet the damage.
     (0..4).for_each(|_| rig.append_data(1, 300, None));
-    rig.checkpoint();
+    rig.write_recovery_point();
     rig.append_data(1, 10, None);
     rig.sync();
     let disk = rig.disk.killed();
@@ -289,10 +289,10 @@ fn a_long_transaction_index_is_verified_wherever_a_read_begins() {
         rig.append_data(1, 1, Some(1));
         rig.append(rig.end(1, Outcome::Abort));
         if round % 250 == 0 {
-            rig.checkpoint();
+            rig.write_recovery_point();
         }
     }
-    rig.checkpoint();
+    rig.write_recovery_point();
     let path = paths(&rig.disk, ".txnindex").remove(0);
     for entry in [0, 255, 256, 300, 511, 512, 599] {
         // The bits are the lowest of the producer id, and two of the marker's offset, by which the search goes.

@@ -65,7 +65,7 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
 fn any_file_but_a_segment_may_be_lost_or_wrong_c_70_e_f() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
-    rig.checkpoint();
+    rig.write_recovery_point();
     // A scan recovers the entries after the recovery point. After a clean shutdown there are none.
     let (disk, _, aborted, point) = rig.close();
     assert!(aborted.len() > 8);
@@ -125,7 +125,7 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
     for seed in 0..12 {
         let mut rig = Rig::new();
         busy(&mut rig, 120, seed);
-        rig.checkpoint();
+        rig.write_recovery_point();
         busy(&mut rig, 30, seed + 100);
         let (span, point) = (rig.log.span(), rig.point);
         let (log, _, state) = rig.reopened(&rig.disk.crash(PowerCut::LoseNothing), 0).unwrap();
@@ -133,7 +133,7 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
         rig.log.keep_snapshots(KeepSnapshots::All);
         for more in 200..204 {
             busy(&mut rig, 40, seed + more);
-            rig.checkpoint();
+            rig.write_recovery_point();
         }
         let copy = rig.disk.crash(PowerCut::LoseNothing);
         let mut lists = TxnIndexCopies::default();
@@ -167,7 +167,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
             rig.append_data(2, 10, Some(5));
             rig.append_data(1, 10, None);
         }
-        rig.checkpoint();
+        rig.write_recovery_point();
         let disk = rig.disk.crash(PowerCut::LoseAll);
         if !keep_snapshots {
             for name in disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".snapshot")) {
@@ -194,7 +194,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
 fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     let mut rig = Rig::new();
     busy(&mut rig, 200, seed);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 20, seed + 100);
     let segments = rig.log.extents().len();
     while rig.log.extents().len() == segments {
@@ -203,7 +203,7 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     let (snapshot, at) = (rig.state.0.snapshot(), rig.log.next_offset());
     busy(&mut rig, 40, seed + 200);
     rig.sync();
-    let point = rig.log.checkpoint(&snapshot, at).unwrap();
+    let point = rig.log.write_recovery_point(&snapshot, at).unwrap();
     let facts = LogFacts {
         point,
         log_start: 0,
@@ -221,7 +221,7 @@ fn reloading_a_log_does_not_affect_existing_readers_t_513() {
         // The newest snapshot is lost, so replay produces entries that the index files already have.
         let (mut rig, facts) = behind_its_snapshot(seed);
         let end = rig.log.next_offset();
-        rig.checkpoint();
+        rig.write_recovery_point();
         rig.disk.remove(&Path::new(DIR).join(file_name(end, FileKind::Snapshot))).unwrap();
         let spans = [(0, end), (0, 40), (facts.point.unwrap().snapshot_at, end)];
         let mut readers = vec![rig.log.reader()];
@@ -241,7 +241,7 @@ fn reloading_a_log_does_not_affect_existing_readers_t_513() {
 }
 
 #[test]
-fn rebuilt_transaction_indexes_are_written_only_by_a_checkpoint_t_513() {
+fn rebuilt_transaction_indexes_are_written_only_with_a_recovery_point_t_513() {
     let names = |disk: &MemDisk| -> Vec<String> {
         let names = disk.list(Path::new(DIR)).unwrap();
         names.into_iter().filter(|name| name.ends_with(".txnindex")).collect()
@@ -260,7 +260,7 @@ fn rebuilt_transaction_indexes_are_written_only_by_a_checkpoint_t_513() {
         let want = aborted_oracle(&rig.aborted, 0, end);
         let found = |log: &Log| log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(found(&log), want, "seed {seed}");
-        let point = log.checkpoint(&state.0.snapshot(), end).unwrap();
+        let point = log.write_recovery_point(&state.0.snapshot(), end).unwrap();
         assert_eq!(found(&log), want, "seed {seed}: written");
         let (log, opened, _) = open(&disk, LogFacts { point, ..facts }).unwrap();
         assert_eq!((opened.aborted, found(&log)), (TxnIndexes::Intact, want), "seed {seed}: once only");
@@ -273,7 +273,7 @@ fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
     for seed in 1..40_u64 {
         let mut rig = Rig::new();
         busy(&mut rig, 200, seed);
-        rig.checkpoint();
+        rig.write_recovery_point();
         rig.append_data(1, 90, None);
         rig.append_data(1, 90, None);
         rig.sync();
@@ -310,7 +310,7 @@ fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
 fn opening_leaves_no_sealed_segment_open() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let (disk, _, _, point) = rig.close();
     for lost in [false, true] {
         if lost {
@@ -335,7 +335,7 @@ fn opening_leaves_no_sealed_segment_open() {
 fn the_readable_prefix_of_a_damaged_log_survives_a_power_cut_c_70() {
     let mut rig = Rig::new();
     busy(&mut rig, 5, 3);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let synced = rig.log.next_offset();
     for _ in 0..3 {
         rig.append_data(1, 90, None);

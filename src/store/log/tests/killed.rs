@@ -10,7 +10,7 @@ const LOG: &str = "t-0/00000000000000000000.log";
 fn killed() -> (Rig, usize) {
     let mut rig = Rig::new();
     rig.append_data(1, 10, None);
-    rig.checkpoint();
+    rig.write_recovery_point();
     rig.epoch = 64;
     rig.append_data(2, 3, Some(7));
     let marker = rig.end(7, Outcome::Commit);

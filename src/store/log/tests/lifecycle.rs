@@ -72,7 +72,7 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
         let mut rig = Rig::new();
         busy(&mut rig, 20, seed);
         let (disk, _, _, point) = rig.close();
-        // One run writes and is killed before a checkpoint. The next shuts down cleanly without opening the log.
+        // One run writes and is killed before a recovery point. The next shuts down cleanly without opening the log.
         let facts = LogFacts {
             point: Some(point),
             log_start: 0,
@@ -113,7 +113,7 @@ fn remove_below(rig: &mut Rig, log_start: Offset) -> u64 {
 fn retention_removes_whole_segments() {
     let mut rig = Rig::new();
     busy(&mut rig, 150, 8);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let segments = rig.log.extents();
     assert!(segments.len() >= 4);
     let reader = rig.log.reader();
@@ -151,7 +151,7 @@ fn retention_removes_whole_segments() {
 fn the_recovery_point_may_be_in_a_deleted_segment() {
     let mut rig = Rig::new();
     busy(&mut rig, 40, 9);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 120, 10);
     rig.sync();
     let log_start = rig.log.extents().iter().find(|s| s.base > rig.point.unwrap().active_base).unwrap().base;
@@ -189,7 +189,7 @@ fn leader_epochs_survive_without_their_file() {
         rig.epoch = epoch;
         rig.append_data(5, 10, None);
     }
-    rig.checkpoint();
+    rig.write_recovery_point();
     let file = Path::new("t-0/leader-epoch-checkpoint");
     assert_eq!(rig.disk.content(file).unwrap(), b"0\n3\n1 0\n4 5\n6 10\n");
     for damage in [|bytes: &mut Vec<u8>| bytes.clear(), |bytes: &mut Vec<u8>| bytes.truncate(8)] {

@@ -41,7 +41,7 @@ fn every_offset_with_and_without_indexes() {
     rig.log.reader().close_sealed_files();
     let still_open: Vec<_> = rig.log.shared.segments().iter().filter(|it| it.is_open()).map(|it| it.base).collect();
     assert_eq!(still_open, [rig.log.active.base]);
-    rig.checkpoint();
+    rig.write_recovery_point();
     check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
     let facts =
@@ -89,7 +89,7 @@ fn aborted_lists_are_exact_wherever_the_entries_are() {
         busy(&mut rig, 150, seed);
         assert!(rig.aborted.len() > 5, "seed {seed}");
         check_aborted(&rig.log, &rig.aborted);
-        rig.checkpoint();
+        rig.write_recovery_point();
         check_aborted(&rig.log, &rig.aborted);
         busy(&mut rig, 60, seed + 100);
         check_aborted(&rig.log, &rig.aborted);
@@ -197,7 +197,7 @@ fn timestamps_find_the_first_record_in_order_of_offsets() {
         assert_eq!(reader.max_timestamp(0..at, CodecBudget::MAX).unwrap().found(), None, "T-522");
     };
     check(&rig.log);
-    rig.checkpoint();
+    rig.write_recovery_point();
     check(&rig.log);
     let (log, ..) = rig.reopened(&rig.disk, 0).unwrap();
     check(&log);

@@ -9,11 +9,11 @@ fn last_log(rig: &Rig) -> String {
     format!("{DIR}/{:020}.log", rig.log.extents().last().unwrap().base)
 }
 
-/// A log with a checkpoint in the middle and its last batch in the active segment, all of it on the disk.
+/// A log with a recovery point in the middle and its last batch in the active segment, all of it on the disk.
 fn grown(seed: u64) -> Rig {
     let mut rig = Rig::new();
     busy(&mut rig, 60, seed);
-    rig.checkpoint();
+    rig.write_recovery_point();
     busy(&mut rig, 40, seed + 1);
     rig.sync();
     rig
@@ -125,7 +125,7 @@ fn losing_durable_data_is_damage() {
 #[test]
 fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
     let mut rig = grown(6);
-    rig.checkpoint();
+    rig.write_recovery_point();
     let whole = rig.state.0.snapshot();
     for spoiled in [1, 2] {
         let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
@@ -169,7 +169,7 @@ fn one_batch_with_an_unknown_epoch_is_a_torn_tail_and_two_are_not() {
     {
         let mut rig = Rig::new();
         rig.append_data(1, 10, None);
-        rig.checkpoint();
+        rig.write_recovery_point();
         epochs.iter().for_each(|_| rig.append_data(1, 10, None));
         let size = rig.batches[0].len();
         rig.disk

@@ -23,7 +23,7 @@ fn filled() -> Rig {
     for _ in 0..60 {
         rig.append_data(5, 60, None);
     }
-    rig.checkpoint();
+    rig.write_recovery_point();
     assert!(rig.log.extents().len() >= 4);
     rig
 }
@@ -45,7 +45,7 @@ fn a_new_active_segment_is_durable_and_the_old_one_whole() {
         assert_eq!(read_all(&log.reader(), end), rig.batches.concat());
         // The new segment accepts appends and can hold a recovery point.
         rig.append_data(2, 10, None);
-        rig.checkpoint();
+        rig.write_recovery_point();
         assert_eq!(rig.point.unwrap().active_base, end);
         let disk = rig.disk.crash(PowerCut::Seed(seed));
         let end = rig.log.next_offset();
@@ -110,7 +110,7 @@ fn expiry_is_computed_from_the_time_indexes() {
         assert_eq!(log.reader().expired(&none, end, end, 0).unwrap(), Some(end), "through the reader, {what}");
     }
     rig.log.close_time_index();
-    rig.checkpoint();
+    rig.write_recovery_point();
     let has_expired = |age_ms| may_expire(&rig.disk, Path::new(DIR), &by_age(age_ms), now).unwrap();
     assert!(has_expired(0) && has_expired(1) && !has_expired(5_000), "from outside");
     assert!(!may_expire(&rig.disk, Path::new("no-0"), &by_age(0), now).unwrap(), "a log that was never made");
@@ -128,7 +128,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
             bytes = assemble(&front, &bytes[61..]);
             rig.append(bytes);
         }
-        rig.checkpoint();
+        rig.write_recovery_point();
         let (end, extents) = (rig.log.next_offset(), rig.log.extents());
         assert_eq!(rig.log.expired(&by_age(100), end, 10_000).unwrap(), None, "written just now, {timestamp}");
         rig.disk.set_modified(&path(0, ".log"), 9_899).unwrap();

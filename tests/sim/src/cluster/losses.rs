@@ -55,7 +55,7 @@ fn assert_halts<T>(cluster: &Cluster, result: Result<T, StoreError>) {
 #[track_caller]
 fn assert_follows(cluster: &Cluster, writer: &Writer, follower: &mut Follower) {
     (0..2).for_each(|_| writer.confirm().unwrap());
-    while follower.poll().unwrap().groups > 0 {}
+    while follower.poll().unwrap().frames > 0 {}
     assert_eq!(follower.position().number, writer.position() - 1);
     cluster.check_journal();
 }
@@ -121,7 +121,7 @@ fn a_claim_ends_the_wait() {
     let (mut follower, _) = cluster.start_follower().unwrap();
     lose_the_checkpoint(&cluster, &mut follower);
     assert_busy(follower.poll());
-    while !lagging.poll().is_ok_and(|polled| polled.groups == 0) {}
+    while !lagging.poll().is_ok_and(|polled| polled.frames == 0) {}
     assert!(matches!(lagging.claim(), Ok(Claimed::Won(_))));
     assert_halts(&cluster, follower.poll());
 }

@@ -109,7 +109,7 @@ impl World {
 
     fn member(&self, node: i32) -> Option<Member> {
         let mut process = self.process(node, FORMAT);
-        process.groups_per_read = self.cluster.borrow_mut().dice.pick(&[4, 6, usize::MAX]);
+        process.frames_per_read = self.cluster.borrow_mut().dice.pick(&[4, 6, usize::MAX]);
         let (follower, membership) = (Follower::start(&process.setup()).ok()?, self.cluster.borrow().membership());
         let candidate =
             Candidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(&self.metrics));
@@ -151,7 +151,7 @@ impl World {
 }
 
 fn catch_up(follower: &mut Follower) -> Result<(), StoreError> {
-    while follower.poll()?.groups > 0 {}
+    while follower.poll()?.frames > 0 {}
     Ok(())
 }
 
@@ -165,14 +165,14 @@ fn leases(seed: u64) -> usize {
         let now = world.tick();
         if world.roll(8) == 0 {
             world.create_acl(changes.len());
-            changes.push((world.leadership.writer.rules_group(), now.mono_ms));
+            changes.push((world.leadership.writer.rules_frame(), now.mono_ms));
         }
         for (node, member) in (2..).zip(&mut members) {
             *member = world.step(node, member.take(), now);
         }
         world.leadership.announce(&world.metrics).unwrap();
         let before = answered;
-        answered = changes.iter().take_while(|(group, _)| world.leadership.has_settled(*group)).count();
+        answered = changes.iter().take_while(|(group, _)| world.leadership.are_rules_in_force(*group)).count();
         if let Some((_, since_ms)) = changes.get(answered) {
             assert!(now.mono_ms - since_ms <= 2 * LEASE_MS + 15 * TICK_MS, "a change is not answered in time");
         }

@@ -49,7 +49,7 @@ pub struct Process {
     /// The highest format of its release.
     pub(super) format: u8,
     /// A read returns at most this many groups, as if they were large.
-    pub(super) groups_per_read: usize,
+    pub(super) frames_per_read: usize,
     pub(super) settings: Option<Arc<Settings>>,
     number: i64,
     journal: MemJournal,
@@ -80,12 +80,12 @@ impl Process {
         limits: Limits,
     ) -> Self {
         let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
-        let (cache, life, groups_per_read) = (small_disk(), Arc::default(), usize::MAX);
+        let (cache, life, frames_per_read) = (small_disk(), Arc::default(), usize::MAX);
         Self {
             cache,
             node: 1,
             format: FORMAT,
-            groups_per_read,
+            frames_per_read,
             settings: None,
             number,
             journal,
@@ -184,7 +184,7 @@ impl SharedJournal for Process {
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
-        Ok(self.journal.read(after)?.into_iter().take(self.groups_per_read).collect())
+        Ok(self.journal.read(after)?.into_iter().take(self.frames_per_read).collect())
     }
 
     fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {

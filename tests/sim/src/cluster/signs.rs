@@ -166,7 +166,7 @@ impl Production {
             Fate::Replaced(release) => {
                 writer.end(KILLED);
                 let (mut follower, _) = cluster.start_follower().expect("a follower");
-                while follower.poll().unwrap().groups > 0 {}
+                while follower.poll().unwrap().frames > 0 {}
                 let claim_mono_ms = self.timing.now().mono_ms + 4 * LEASE_MS;
                 self.successor = Some(Successor { follower, release, claim_mono_ms });
             }

@@ -1,4 +1,4 @@
-//! The broker's own courier, one request at a time, and what its dead-letter topic holds.
+//! The broker's own dead-letter writer, one request at a time, and what its dead-letter topic holds.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use oncelog_engine::catalog::{CreateTopic, ResourceKind};
 use oncelog_engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::broker::Batch;
-use oncelog_runtime::dead_letters::{Courier, Post};
+use oncelog_runtime::dead_letters::{BrokerCalls, DeadLetterWriter};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
@@ -35,7 +35,7 @@ enum Answer {
     Packed(Packing),
 }
 
-/// Where the courier leaves a request, and finds its answer.
+/// Where the dead-letter writer leaves a request, and finds its answer.
 #[derive(Clone, Default)]
 struct Counter(Rc<RefCell<(Option<Request>, Option<Answer>)>>);
 
@@ -49,7 +49,7 @@ impl Counter {
     }
 }
 
-impl Post for Counter {
+impl BrokerCalls for Counter {
     async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         let Answer::Reply(reply) = self.ask(Request::Command(command)).await? else { panic!("no reply") };
         Ok(reply)
@@ -78,7 +78,7 @@ impl Post for Counter {
 pub(super) struct Letters {
     pub(super) part: PartitionId,
     counter: Counter,
-    courier: Pin<Box<dyn Future<Output = ()>>>,
+    letter_writer: Pin<Box<dyn Future<Output = ()>>>,
     asked: Option<ReplyTo>,
     /// While it is not calm, some appends get no answer although they are stored.
     pub(super) is_calm: bool,
@@ -91,24 +91,24 @@ impl Letters {
         Self::starting(part)
     }
 
-    /// A courier as it is after a start.
+    /// A dead-letter writer as it is after a start.
     pub(super) fn starting(part: PartitionId) -> Self {
         let counter = Counter::default();
-        let mut courier = Courier::new(counter.clone(), &Config::builtin());
+        let mut letter_writer = DeadLetterWriter::new(counter.clone(), &Config::builtin());
         let rounds = async move {
             loop {
-                drop(courier.round().await);
+                drop(letter_writer.pass().await);
             }
         };
-        Self { part, counter, courier: Box::pin(rounds), asked: None, is_calm: false }
+        Self { part, counter, letter_writer: Box::pin(rounds), asked: None, is_calm: false }
     }
 
-    /// Lets the courier go on to its next request.
+    /// Lets the dead-letter writer go on to its next request.
     pub(super) fn act(&mut self, harness: &mut Harness, dice: &mut Dice) {
         if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
             self.counter.0.borrow_mut().1 = Some(Answer::Reply(harness.take_reply(to)));
         }
-        assert!(self.courier.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert!(self.letter_writer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
         let (request, answer) = &mut *self.counter.0.borrow_mut();
         let unanswered = Answer::Reply(Reply::Refused(Refusal::NotLeaderOrFollower));
         match request.take() {

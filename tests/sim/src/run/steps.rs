@@ -39,7 +39,7 @@ impl Run {
             harness.parts.iter().filter(|(_, entry)| !entry.mailbox.is_empty()).map(|(part, _)| *part).collect();
         let syncing: Vec<PartitionId> =
             harness.parts.iter().filter(|(_, entry)| entry.sync.is_some()).map(|(part, _)| *part).collect();
-        let writes = harness.is_group_due() || dice.once_in(LAZY) && harness.commits().has_queued();
+        let writes = harness.is_frame_due() || dice.once_in(LAZY) && harness.commits().has_queued();
         let settles = harness.settlement.is_some() || harness.commits().is_settlement_due() || dice.once_in(SETTLE);
         // A slow thread is rarely chosen, even if no other has work.
         let choices = [
@@ -95,15 +95,15 @@ impl Run {
 
     /// Takes a group, writes one, or both. Says whether it wrote.
     fn writer_step(&mut self) -> bool {
-        let had_group = self.harness.group.is_some();
-        if !self.harness.take_group() {
+        let had_group = self.harness.frame.is_some();
+        if !self.harness.take_frame() {
             assert!(self.harness.commits().is_settlement_due(), "P6: the writer waits and the settler sleeps");
             return false;
         }
         if !had_group && self.dice.once_in(2) {
             return false;
         }
-        self.harness.write_group();
+        self.harness.write_frame();
         self.is_at_risk = self.harness.find(|entry| entry.sync.is_some()).is_some() && self.dice.once_in(5);
         self.coverage.reused_a_half = self.coverage.reused_a_half || self.first_group().is_some_and(|first| first > 1);
         true

@@ -15,7 +15,7 @@ use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::Addition;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, TransactionalId};
 use oncelog_runtime::broker::{Batch, Broker};
-use oncelog_runtime::scheduler::rounds::Seat;
+use oncelog_runtime::scheduler::rounds::Placement;
 
 use crate::dice::Dice;
 
@@ -43,7 +43,7 @@ pub(super) struct Client {
     id: TransactionalId,
     dice: Dice,
     broker: Arc<Broker>,
-    seat: Arc<Seat>,
+    placement: Arc<Placement>,
     acknowledged: Acknowledged,
     sequences: SortedMap<PartitionId, i32>,
 }
@@ -53,20 +53,20 @@ impl Client {
         number: u64,
         seed: u64,
         broker: Arc<Broker>,
-        seat: Arc<Seat>,
+        placement: Arc<Placement>,
         acknowledged: Acknowledged,
     ) -> Self {
         let id = format!("client-{number}").as_str().into();
-        Self { id, dice: Dice::new(seed), broker, seat, acknowledged, sequences: SortedMap::new() }
+        Self { id, dice: Dice::new(seed), broker, placement, acknowledged, sequences: SortedMap::new() }
     }
 
     pub(super) async fn run(mut self, parts: Vec<PartitionId>) {
         let producer = self.broker.init_producer(Some(self.id.clone()), 60_000, None, None).await.unwrap();
         for _ in 0..TRANSACTIONS {
             if self.dice.once_in(5) {
-                self.seat.leave_rounds().await;
+                self.placement.leave_rounds().await;
             } else {
-                self.seat.join_rounds();
+                self.placement.join_rounds();
             }
             if self.dice.once_in(4) {
                 self.cancel_requests().await;

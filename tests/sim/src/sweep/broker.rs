@@ -35,8 +35,12 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn on(disk: MemDisk, tracing: bool) -> Self {
-        let options =
-            HarnessOptions { journal_bytes: 48 << 10, segment_bytes: 900, checkpoint_bytes: 1_500, ..small_options() };
+        let options = HarnessOptions {
+            journal_bytes: 48 << 10,
+            segment_bytes: 900,
+            recovery_point_bytes: 1_500,
+            ..small_options()
+        };
         let faults = disk.faults().clone();
         let mut harness = Harness::on_disk(options, Db::Simulated { mount, wal: None }, disk);
         harness.tracing = tracing;

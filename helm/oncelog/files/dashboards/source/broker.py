@@ -723,7 +723,7 @@ BACK_ENDS = [
     ),
     series(
         "Database commit time",
-        "Time for the database to confirm a group of writes. Every acknowledgment waits for at least one.",
+        "Time for the database to confirm a frame of writes. Every acknowledgment waits for at least one.",
         [(quantile(0.5, CONFIRMS), "p50"), (quantile(0.99, CONFIRMS), "p99")],
         unit="s",
         width=8,

@@ -1,7 +1,7 @@
 //! The records that a share group has given up, on their way to its dead-letter topic (G-709).
 //!
 //! They are written exactly once without a transaction, so that consumers at either isolation level agree. A
-//! [`Shipment`] is stored before its batch is appended, and names the batch's producer id and epoch. After a crash the same
+//! [`PendingBatch`] is stored before its batch is appended, and names the batch's producer id and epoch. After a crash the same
 //! batch is sent again, and the partition takes it for the duplicate of an idempotent producer.
 
 use std::ops::Range;
@@ -59,7 +59,7 @@ impl DeadRun {
 
 /// One batch of dead letters, which may or may not be in its partition. Its base sequence is 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shipment {
+pub struct PendingBatch {
     pub to: PartitionId,
     pub producer: Producer,
     pub runs: Vec<DeadRun>,
@@ -80,7 +80,7 @@ pub struct GivenUp {
     pub dropped: i64,
     /// The newest comes last.
     pub latest: Vec<(DeadRun, Fate)>,
-    pub shipment: Option<Shipment>,
+    pub pending_batch: Option<PendingBatch>,
 }
 
 impl Window {
@@ -93,15 +93,15 @@ impl Window {
     }
 
     pub fn owes_letters(&self) -> bool {
-        self.shipment().is_some() || self.runs.values().any(|state| matches!(state, RecordState::Dead { .. }))
+        self.pending_batch().is_some() || self.runs.values().any(|state| matches!(state, RecordState::Dead { .. }))
     }
 
-    pub fn shipment(&self) -> Option<&Shipment> {
-        self.given_up.shipment.as_ref()
+    pub fn pending_batch(&self) -> Option<&PendingBatch> {
+        self.given_up.pending_batch.as_ref()
     }
 
-    pub fn set_shipment(&mut self, shipment: Option<Shipment>) {
-        Arc::make_mut(&mut self.given_up).shipment = shipment;
+    pub fn set_pending_batch(&mut self, pending_batch: Option<PendingBatch>) {
+        Arc::make_mut(&mut self.given_up).pending_batch = pending_batch;
     }
 
     /// Whether all of these records are given up and not done.

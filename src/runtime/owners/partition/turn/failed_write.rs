@@ -92,9 +92,9 @@ impl PartitionOwner {
     fn handle_on_full_disk(&mut self, message: PartitionMessage, turn: &mut PartitionTurn) {
         match message {
             PartitionMessage::Grant(grant) => self.grant(grant),
-            PartitionMessage::Seal { id, producer_id, number, round } => {
+            PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 self.seal(producer_id, number);
-                let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
+                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested };
                 self.report_seal(seal, self.log.next_offset(), turn);
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),

@@ -72,7 +72,7 @@ fn time_runs_from_when_the_earlier_records_are_gone() {
     ] {
         let mut log = Compacted::after(&[acts, vec![put(2), Roll]].concat());
         log.settings.follow_up_ms = 10;
-        log.rig.checkpoint();
+        log.rig.write_recovery_point();
         let mut pass = log.pass(LIMITS).unwrap().unwrap();
         log.play(&Wait(5 * RETENTION_MS));
         while let Some(mut change) = next_change(&mut pass).unwrap() {
@@ -90,8 +90,8 @@ fn time_runs_from_when_the_earlier_records_are_gone() {
 #[test]
 fn many_small_passes_equal_one_large_pass() {
     let (mut small, mut large) = (Compacted::after(&history(12)), Compacted::after(&history(12)));
-    small.rig.checkpoint();
-    large.rig.checkpoint();
+    small.rig.write_recovery_point();
+    large.rig.write_recovery_point();
     assert!(small.compact(PassLimits { map_bytes: 16, ..LIMITS }).unwrap() > 10);
     assert_eq!(large.compact(LIMITS).unwrap(), 2, "the second gives the delete horizons");
     assert_eq!(small.consume(0, usize::MAX), large.consume(0, usize::MAX));
@@ -103,7 +103,7 @@ fn one_pass_covers_many_more_keys_than_its_map_holds() {
         let write = |first: u8| Act::Write(None, codec, (first..first + 10).map(|key| (key, true)).collect());
         let round = || (1..=keys).step_by(10).map(write).chain([Act::Roll]);
         let mut log = Compacted::after(&round().chain(round()).chain(round()).collect::<Vec<_>>());
-        log.rig.checkpoint();
+        log.rig.write_recovery_point();
         assert_eq!(log.compact(PassLimits { map_bytes, ..LIMITS }).unwrap(), 1, "{keys} keys");
         let offsets = log.consume(0, usize::MAX).into_iter().map(|record| record.offset);
         assert!(offsets.eq(2 * i64::from(keys)..3 * i64::from(keys)), "{keys} keys");
@@ -179,7 +179,7 @@ fn a_lost_or_shortened_compacted_segment_is_damage() {
 #[test]
 fn a_damaged_batch_stops_the_pass_and_changes_nothing() {
     let mut log = Compacted::after(&[put(1), put(2), put(1), Roll]);
-    log.rig.checkpoint();
+    log.rig.write_recovery_point();
     let path = Path::new(DIR).join(format!("{:020}.log", 0));
     log.rig.disk.damage(&path, |bytes| bytes[70] ^= 1).unwrap();
     let before = (names(&log.rig.disk), log.rig.disk.content(&path).unwrap());

@@ -21,7 +21,7 @@ fn compacted(has_lists: bool) -> (Compacted, MemDisk) {
     }
     let mut log = Compacted::after(&acts);
     log.settings.segment_bytes = 600;
-    log.rig.checkpoint();
+    log.rig.write_recovery_point();
     let before = log.rig.disk.killed();
     log.play(&Act::Compact(1 << 16));
     for path in files(&log.rig.disk, ".gaps").into_keys().filter(|_| !has_lists) {

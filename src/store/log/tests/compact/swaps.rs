@@ -8,7 +8,7 @@ use crate::mem_disk::PowerCut;
 fn due() -> Compacted {
     let mut log =
         Compacted::after(&[history(4), vec![Act::Compact(1 << 16), Act::Wait(RETENTION_MS)], history(6)].concat());
-    log.rig.checkpoint();
+    log.rig.write_recovery_point();
     log
 }
 

@@ -1,4 +1,4 @@
-//! A checkpoint stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
+//! A recovery point stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::OffsetEntry;
@@ -21,7 +21,7 @@ impl Log {
     ///
     /// Returns `None` until [`record_synced`](Self::record_synced) has reached `at`, because a snapshot must not
     /// describe batches that a power failure could lose. After `Full`, nothing is lost and the caller may retry.
-    pub fn checkpoint(&mut self, snapshot: &[u8], at: Offset) -> Result<Option<RecoveryPoint>, StoreError> {
+    pub fn write_recovery_point(&mut self, snapshot: &[u8], at: Offset) -> Result<Option<RecoveryPoint>, StoreError> {
         if at > self.synced.offset {
             return Ok(None);
         }
@@ -45,7 +45,7 @@ impl Log {
         }))
     }
 
-    /// Flushes the log and takes a final checkpoint at its end. No sync job of this log may still be running. After an
+    /// Flushes the log and writes a final recovery point at its end. No sync job of this log may still be running. After an
     /// error, the log must be opened as after a crash.
     pub fn close(mut self, snapshot: &[u8]) -> Result<RecoveryPoint, StoreError> {
         if let Some(job) = self.take_unsynced() {
@@ -55,7 +55,7 @@ impl Log {
         self.close_time_index();
         let end = self.next_offset;
         let path = path_text(&self.active.path());
-        self.checkpoint(snapshot, end)?
+        self.write_recovery_point(snapshot, end)?
             .ok_or_else(|| StoreError::Broken(format!("{path}: closed at {end}, but not synced up to there")))
     }
 

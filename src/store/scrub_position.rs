@@ -18,7 +18,7 @@ const MAX_FILE_BYTES: u64 = 64 << 10;
 
 /// The default describes a directory that was never scrubbed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ScrubCheckpoint {
+pub struct ScrubPosition {
     /// When the last pass began.
     pub began_wall_ms: Option<i64>,
     /// When the last complete pass ended.
@@ -29,7 +29,7 @@ pub struct ScrubCheckpoint {
     pub damaged: SortedMap<PartitionId, Offset>,
 }
 
-impl ScrubCheckpoint {
+impl ScrubPosition {
     /// Returns `None` if the file is missing or invalid.
     pub fn read(disk: &dyn Disk) -> Result<Option<Self>, StoreError> {
         match read_file(disk, Path::new(SCRUB_FILE), MAX_FILE_BYTES) {
@@ -75,21 +75,21 @@ mod tests {
     fn a_changed_or_torn_file_is_not_used() {
         let (disk, path) = (MemDisk::default(), Path::new(SCRUB_FILE));
         let damaged = SortedMap::from([(PartitionId(2), 70), (PartitionId(9), 0)]);
-        let full = ScrubCheckpoint {
+        let full = ScrubPosition {
             began_wall_ms: Some(5),
             finished_wall_ms: Some(3),
             next: Some((PartitionId(4), 12)),
             damaged,
         };
-        assert_eq!(ScrubCheckpoint::read(&disk).unwrap(), None);
-        for stored in [ScrubCheckpoint::default(), full] {
+        assert_eq!(ScrubPosition::read(&disk).unwrap(), None);
+        for stored in [ScrubPosition::default(), full] {
             stored.write(&disk).unwrap();
-            assert_eq!(ScrubCheckpoint::read(&disk).unwrap().as_ref(), Some(&stored));
+            assert_eq!(ScrubPosition::read(&disk).unwrap().as_ref(), Some(&stored));
             for bit in 0..disk.content(path).unwrap().len() * 8 {
                 disk.damage(path, |bytes| bytes[bit / 8] ^= 1 << (bit % 8)).unwrap();
-                assert_eq!(ScrubCheckpoint::read(&disk).unwrap(), None, "bit {bit}");
+                assert_eq!(ScrubPosition::read(&disk).unwrap(), None, "bit {bit}");
                 disk.damage(path, |bytes| bytes.truncate(bit / 8)).unwrap();
-                assert_eq!(ScrubCheckpoint::read(&disk).unwrap(), None, "cut at {}", bit / 8);
+                assert_eq!(ScrubPosition::read(&disk).unwrap(), None, "cut at {}", bit / 8);
                 stored.write(&disk).unwrap();
             }
         }
@@ -99,7 +99,7 @@ mod tests {
     fn the_longest_file_can_be_read() {
         let damaged = (0..2_000).map(|at| (PartitionId(i64::MAX - at), Offset::MAX)).collect();
         let disk = MemDisk::default();
-        ScrubCheckpoint { damaged, ..ScrubCheckpoint::default() }.write(&disk).unwrap();
-        assert_eq!(ScrubCheckpoint::read(&disk).unwrap().unwrap().damaged.len(), MAX_DAMAGED);
+        ScrubPosition { damaged, ..ScrubPosition::default() }.write(&disk).unwrap();
+        assert_eq!(ScrubPosition::read(&disk).unwrap().unwrap().damaged.len(), MAX_DAMAGED);
     }
 }

@@ -1,7 +1,7 @@
 //! Recovery points, which limit the *unverified bytes*: the part of a log that recovery must scan after a crash.
 //!
 //! A recovery point costs a few flushes of small files. A partition therefore writes one only when its own unverified
-//! bytes reach `checkpoint_bytes`, or when the total is too high and it has at least its share. The producer snapshot
+//! bytes reach `recovery_point_bytes`, or when the total is too high and it has at least its share. The producer snapshot
 //! is taken first and written in a later turn, when the log is on disk up to its offset. Otherwise it could include a
 //! marker that recovery truncates. If the disk or the journal falls too far behind for that, the owner stops until it
 //! has caught up.
@@ -13,22 +13,22 @@ use oncelog_engine::Offset;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use super::{CHECKPOINT_BYTES, PartitionOwner, PartitionTurn};
+use super::{PartitionOwner, PartitionTurn, RECOVERY_POINT_BYTES};
 use crate::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
 
-/// The limit for all partitions together, as a multiple of `checkpoint_bytes`. This comes to 1 GiB.
+/// The limit for all partitions together, as a multiple of `recovery_point_bytes`. This comes to 1 GiB.
 const TOTAL_FACTOR: u64 = 16;
-/// A partition's share is never less than `checkpoint_bytes` divided by this.
+/// A partition's share is never less than `recovery_point_bytes` divided by this.
 const MIN_SHARE_DIVISOR: u64 = 64;
 /// At this multiple of the bytes at which a recovery point is due, a partition waits until its log is on disk.
 const BLOCKING_FACTOR: u64 = 2;
 /// In cluster mode, the unverified bytes of one partition fill at most this share of the cache, plus one turn's appends.
 const CACHE_DIVISOR: u64 = 4;
 
-/// Returns `checkpoint_bytes` for a broker in cluster mode. Opening a log reads its unverified bytes twice, and starts
+/// Returns `recovery_point_bytes` for a broker in cluster mode. Opening a log reads its unverified bytes twice, and starts
 /// over after a slow download. It gets further each time only if the cache keeps them.
-pub fn checkpoint_bytes_within(cache_bytes: u64) -> u64 {
-    CHECKPOINT_BYTES.min(cache_bytes / (CACHE_DIVISOR * BLOCKING_FACTOR))
+pub fn recovery_point_bytes_within(cache_bytes: u64) -> u64 {
+    RECOVERY_POINT_BYTES.min(cache_bytes / (CACHE_DIVISOR * BLOCKING_FACTOR))
 }
 
 /// The unverified bytes of all partitions, and the number of partitions that have any.
@@ -87,14 +87,14 @@ impl Drop for UnverifiedBytes {
 }
 
 impl PartitionOwner {
-    pub(super) fn is_checkpoint_due(&self) -> bool {
+    pub(super) fn is_point_due(&self) -> bool {
         self.next_point.is_some()
-            || self.log.unverified_bytes() >= self.settings.unverified.threshold(self.settings.checkpoint_bytes)
+            || self.log.unverified_bytes() >= self.settings.unverified.threshold(self.settings.recovery_point_bytes)
     }
 
     pub(super) fn is_far_behind(&self) -> bool {
         self.log.unverified_bytes() / BLOCKING_FACTOR
-            >= self.settings.unverified.threshold(self.settings.checkpoint_bytes)
+            >= self.settings.unverified.threshold(self.settings.recovery_point_bytes)
     }
 
     /// A recovery point is otherwise taken before the next write. After a burst in one turn there may be none, so the
@@ -137,19 +137,19 @@ impl PartitionOwner {
         self.postponed.take().map_or_else(Vec::new, |postponed| postponed.messages)
     }
 
-    pub(super) fn checkpoint_if_due(&mut self, turn: &mut PartitionTurn) -> Result<(), StoreError> {
-        let (synced, is_due) = (self.shared.synced_end(), self.is_checkpoint_due());
+    pub(super) fn write_point_if_due(&mut self, turn: &mut PartitionTurn) -> Result<(), StoreError> {
+        let (synced, is_due) = (self.shared.synced_end(), self.is_point_due());
         self.log.record_synced(synced);
         self.unverified.set(self.log.unverified_bytes());
         if !is_due {
             return Ok(());
         }
         if is_in(Bug::SnapshotNewerThanLog) {
-            return self.checkpoint(&self.engine.snapshot(), synced, turn);
+            return self.write_recovery_point(&self.engine.snapshot(), synced, turn);
         }
         self.next_point.get_or_insert_with(|| (self.engine.log_end(), self.engine.snapshot()));
         match self.next_point.take_if(|(at, _)| *at <= synced) {
-            Some((at, snapshot)) => self.checkpoint(&snapshot, at, turn),
+            Some((at, snapshot)) => self.write_recovery_point(&snapshot, at, turn),
             None => Ok(()),
         }
     }
@@ -161,7 +161,7 @@ impl PartitionOwner {
     }
 
     /// Writes a recovery point with the producer state at offset `at`. It does not wait for the row to be stored.
-    pub(super) fn checkpoint(
+    pub(super) fn write_recovery_point(
         &mut self,
         snapshot: &[u8],
         at: Offset,
@@ -169,14 +169,14 @@ impl PartitionOwner {
     ) -> Result<(), StoreError> {
         self.next_point = None;
         self.flush_for_point()?;
-        let result = self.log.checkpoint(snapshot, at);
+        let result = self.log.write_recovery_point(snapshot, at);
         self.unverified.set(self.log.unverified_bytes());
         match result {
             Ok(Some(point)) => {
                 // A reload can begin at this point even before the row is stored.
                 self.source.row.point = Some(point);
                 self.source.row.log_start = self.engine.log_start();
-                let message = CoordinatorMessage::Checkpoint(self.part, point, self.engine.log_start());
+                let message = CoordinatorMessage::RecoveryPoint(self.part, point, self.engine.log_start());
                 turn.at_once.push(Outgoing::Coordinator(message));
                 Ok(())
             }

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Each row holds the unverified bytes of every partition, and the threshold when `checkpoint_bytes` is 6400.
+/// Each row holds the unverified bytes of every partition, and the threshold when `recovery_point_bytes` is 6400.
 #[test]
 fn a_recovery_point_is_due_sooner_when_the_total_is_high() {
     let table: &[(&[u64], u64)] = &[

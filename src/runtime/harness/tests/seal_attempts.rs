@@ -1,4 +1,4 @@
-//! The seal round, and the events that can come between the seals and the decision.
+//! The seal attempt, and the events that can come between the seals and the decision.
 
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, Refusal};
@@ -97,7 +97,7 @@ fn the_earlier_message_of_a_seal_takes_nothing_back_when_it_comes_later() {
 }
 
 #[test]
-fn a_transaction_can_time_out_during_the_seal_round() {
+fn a_transaction_can_time_out_during_the_seal_attempt() {
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let a = harness.init_with("a", 10_000);
     harness.add("a", a, &[p]);
@@ -119,7 +119,7 @@ fn a_transaction_can_time_out_during_the_seal_round() {
 }
 
 #[test]
-fn a_new_producer_during_a_seal_round_wins() {
+fn a_new_producer_during_a_seal_attempt_wins() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.send_produce("a", (a, 0), p);
@@ -155,7 +155,7 @@ fn a_decision_stored_first_wins_over_a_new_producer_of_the_same_turn() {
 }
 
 #[test]
-fn the_other_decision_during_a_seal_round_is_concurrent_and_the_same_one_joins() {
+fn the_other_decision_during_a_seal_attempt_is_concurrent_and_the_same_one_joins() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -226,7 +226,7 @@ fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
     // The client retries while the seal's report is under way. One turn handles both, and can store neither. Behind
-    // another request, the retry does not join the first seal round.
+    // another request, the retry does not join the first seal attempt.
     harness.send_init("b", 60_000);
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_part(p);
