@@ -84,9 +84,14 @@ impl<'a> Fields<'a> {
     /// Parses bytes that begin with the signed part.
     pub(super) fn of_signed(signed: &'a [u8]) -> Option<Self> {
         let mut fields = Der(signed).take(SEQUENCE)?;
-        let (is_version_1, unversioned) = (fields.optional(VERSION).is_none(), fields.0);
-        let (_serial, _algorithm, issuer) = (fields.take(INTEGER)?, fields.take(SEQUENCE)?, fields.take(SEQUENCE)?);
-        let (validity, subject, public_key) = (fields.take(SEQUENCE)?, fields.take(SEQUENCE)?, fields.whole()?);
+        let is_version_1 = fields.optional(VERSION).is_none();
+        let unversioned = fields.0;
+        let _serial = fields.take(INTEGER)?;
+        let _algorithm = fields.take(SEQUENCE)?;
+        let issuer = fields.take(SEQUENCE)?;
+        let validity = fields.take(SEQUENCE)?;
+        let subject = fields.take(SEQUENCE)?;
+        let public_key = fields.whole()?;
         let extensions = std::iter::from_fn(|| fields.any()).find(|(tag, _)| *tag == EXTENSIONS);
         let extensions = extensions.map_or(Some(Der(&[])), |(_, content)| Der(content).take(SEQUENCE))?;
         Some(Self { unversioned, is_version_1, issuer, validity, subject, public_key, extensions })
@@ -102,7 +107,8 @@ impl<'a> Fields<'a> {
         let mut all = self.extensions;
         std::iter::from_fn(move || {
             let mut one = all.take(SEQUENCE)?;
-            let (id, critical) = (one.take(OBJECT_ID)?.0, one.optional(BOOLEAN).and_then(|flag| flag.0.first()));
+            let id = one.take(OBJECT_ID)?.0;
+            let critical = one.optional(BOOLEAN).and_then(|flag| flag.0.first());
             Some(Extension { id, critical, value: one.take(OCTET_STRING)? })
         })
     }

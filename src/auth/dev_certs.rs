@@ -131,7 +131,8 @@ impl Folder {
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.serial_number = Some(random::<16>().to_vec().into());
         // A client's clock may be behind.
-        (params.not_before, params.not_after) = (after(-1), after(days));
+        params.not_before = after(-1);
+        params.not_after = after(days);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         // OpenSSL's strict mode, which Python uses by default, requires it.
         params.use_authority_key_identifier_extension = true;

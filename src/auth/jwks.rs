@@ -77,7 +77,8 @@ impl Tokens {
             KeySource::Url(..) => KeySet::default(),
         };
         let (publish, keys) = watch::channel(Keys { set: Arc::new(first), failure: None });
-        let (refresh_requested, mut refresh) = (Arc::new(Notify::new()), JoinSet::new());
+        let refresh_requested = Arc::new(Notify::new());
+        let mut refresh = JoinSet::new();
         refresh.spawn(source.refresh_loop(
             publish,
             Arc::clone(&refresh_requested),
@@ -110,8 +111,11 @@ impl Tokens {
     pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Claims, AuthError> {
         let mut keys = self.keys.clone();
         let check = async |keys: &mut watch::Receiver<Keys>| {
-            let (keys, expected) = (keys.borrow_and_update().clone(), Arc::clone(&self.expected));
-            let (token, clock, are_complete) = (token.to_owned(), self.clock.clone(), keys.are_complete());
+            let keys = keys.borrow_and_update().clone();
+            let expected = Arc::clone(&self.expected);
+            let token = token.to_owned();
+            let clock = self.clock.clone();
+            let are_complete = keys.are_complete();
             match workers::compute(from, move || keys.set.verify(&token, &expected, clock.now().wall_ms)).await {
                 Some(Err(AuthError::UnknownKey)) if !are_complete => Err(AuthError::NoKeys),
                 verdict => verdict.unwrap_or(Err(AuthError::NoKeys)),

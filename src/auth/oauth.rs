@@ -135,7 +135,8 @@ impl Key {
             }
             _ => return None,
         };
-        let (id, algorithm) = (text("kid").map(str::to_owned), text("alg").map(str::to_owned));
+        let id = text("kid").map(str::to_owned);
+        let algorithm = text("alg").map(str::to_owned);
         text("use").is_none_or(|purpose| purpose == "sig").then_some(Self { id, algorithm, public })
     }
 

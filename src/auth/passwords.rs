@@ -22,7 +22,8 @@ impl Passwords {
         let first_of = |user| access.credentials(user).next().map(|(mechanism, _)| mechanism);
         let usual = access.users().next().and_then(first_of).unwrap_or(ScramMechanism::Sha256);
         let mechanism = first_of(user).unwrap_or(usual);
-        let (stored, password) = (credential_or_decoy(access, user, mechanism), password.to_owned());
+        let stored = credential_or_decoy(access, user, mechanism);
+        let password = password.to_owned();
         workers::compute(from, move || scram::matches(mechanism, &stored, password.as_bytes())).await == Some(true)
     }
 }

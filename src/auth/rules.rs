@@ -15,7 +15,8 @@ enum Rule {
 impl MappingRules {
     /// Reads `DEFAULT` and `RULE:pattern/replacement/[LU]`, separated by commas. An empty text means `DEFAULT`.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let (mut rules, mut rest) = (Vec::new(), text.trim());
+        let mut rules = Vec::new();
+        let mut rest = text.trim();
         while !rest.is_empty() {
             let (rule, after) = Rule::parse(rest)?;
             rules.push(rule);
@@ -73,7 +74,8 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
 
 /// Fills in groups as Java does: `$1_x` is group 1 and then `_x`. A reference to no group stays as it is.
 fn expand(replacement: &str, groups: &Captures<'_>) -> String {
-    let (mut name, mut characters) = (String::new(), replacement.chars());
+    let mut name = String::new();
+    let mut characters = replacement.chars();
     while let Some(character) = characters.next() {
         if character == '\\' {
             name.extend(characters.next());

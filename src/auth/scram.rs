@@ -202,7 +202,8 @@ impl Server {
         let nonce = format!("{}{}", first.nonce, new_nonce());
         let challenge = format!("r={nonce},s={},i={}", STANDARD.encode(&stored.salt), stored.iterations);
         let transcript = format!("{},{challenge}", first.bare);
-        let (header, client_nonce) = (first.header.to_owned(), first.nonce.to_owned());
+        let header = first.header.to_owned();
+        let client_nonce = first.nonce.to_owned();
         (Self { mechanism, user: first.user, header, client_nonce, nonce, transcript }, challenge.into_bytes())
     }
 
@@ -252,7 +253,8 @@ impl Client {
     /// Returns the client's final message. Fails if the challenge is malformed, belongs to another exchange, or has an
     /// iteration count that Kafka does not allow.
     pub fn prove(&mut self, server_first: &[u8]) -> Result<Vec<u8>, AuthError> {
-        let (mechanism, challenge) = (self.mechanism, parse_server_first(server_first)?);
+        let mechanism = self.mechanism;
+        let challenge = parse_server_first(server_first)?;
         if challenge.nonce.strip_prefix(&self.nonce).is_none_or(str::is_empty) {
             return Err(AuthError::Nonce);
         }

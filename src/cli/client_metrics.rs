@@ -48,7 +48,8 @@ fn clients(page: &Page<ReportingClient>) -> String {
     let row = |client: &ReportingClient| {
         let software = format!("{} {}", client.software_name, client.software_version);
         let closed = if client.terminating { "yes" } else { "no" };
-        let (id, points) = (&client.client_instance_id, client.data_points.to_string());
+        let id = &client.client_instance_id;
+        let points = client.data_points.to_string();
         [id.as_str(), &client.client_id, &client.principal, &client.address, &software, &points, closed]
             .map(escape)
             .to_vec()

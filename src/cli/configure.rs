@@ -56,7 +56,8 @@ impl Changes {
         let set = self.settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
         let changes: Vec<_> = set.chain(self.remove.iter().map(|key| (key.as_str(), None))).collect();
         cluster.alter_settings(of, name, &changes).await.map_err(|failure| explain(word(of), name, &failure))?;
-        let (subject, none) = (format!("{} {}", word(of), escape(name)), not_set.join(" or "));
+        let subject = format!("{} {}", word(of), escape(name));
+        let none = not_set.join(" or ");
         let is_changed = !(self.settings.is_empty() && removed.is_empty());
         let sentence = if none.is_empty() {
             format!("{subject} has its new settings")

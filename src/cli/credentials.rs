@@ -100,7 +100,8 @@ impl Credentials {
     fn tls_config(&self) -> Result<Option<Arc<ClientConfig>>, String> {
         let by_variable = variable("TLS").map_or(Ok(false), |text| text.to_lowercase().parse());
         let by_variable = by_variable.map_err(|_| "ONCELOG_CLIENT_TLS must be true or false")?;
-        let (ca_file, identity) = (file(self.ca_file.as_deref(), "CA_FILE"), self.identity()?);
+        let ca_file = file(self.ca_file.as_deref(), "CA_FILE");
+        let identity = self.identity()?;
         let use_tls = self.tls || by_variable || ca_file.is_some() || identity.is_some();
         use_tls.then(|| client_config(&ca_file.map_or(Trust::System, trust), identity.as_ref())).transpose()
     }

@@ -64,7 +64,8 @@ pub(crate) enum GroupCommand {
 impl Group {
     /// Runs the command and returns its output.
     pub(crate) fn run(&self) -> Result<String, String> {
-        let (broker, as_json) = (&self.broker, self.json);
+        let broker = &self.broker;
+        let as_json = self.json;
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
@@ -214,7 +215,8 @@ async fn committed_offsets(
         // Lag counts from the log start offset if the committed offset is missing or below it.
         let from = position.max(starts.get(&part).copied());
         let behind = |ends: &SortedMap<PartitionName, i64>| Some(ends.get(&part)?.saturating_sub(from?).max(0));
-        let (lag, lag_to_end) = (behind(&stable), behind(&ends));
+        let lag = behind(&stable);
+        let lag_to_end = behind(&ends);
         OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: position, lag, lag_to_end }
     };
     Ok(parts.into_iter().map(offset).collect())

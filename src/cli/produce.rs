@@ -159,7 +159,8 @@ impl Writer<'_> {
             sent
         })
         .await?;
-        (self.written, self.in_doubt) = (self.written + records.len(), 0);
+        self.written = self.written + records.len();
+        self.in_doubt = 0;
         Ok(())
     }
 

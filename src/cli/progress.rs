@@ -33,19 +33,24 @@ impl Display {
     }
 
     fn show(&self, text: &str, is_bar: bool, is_last: bool) {
-        let (stage, (before, mono_ms)) = (text.split(':').next().unwrap_or_default().to_owned(), self.shown.take());
+        let stage = text.split(':').next().unwrap_or_default().to_owned();
+        let (before, mono_ms) = self.shown.take();
         let is_new = stage != before;
         let is_due = is_new || is_last || self.clock.mono_ms() >= mono_ms + if is_bar { BAR_MS } else { LINE_MS };
         self.shown.set((stage, if is_due { self.clock.mono_ms() } else { mono_ms }));
         if is_due {
-            is_new.then(|| self.end_line());
+            if is_new {
+                self.end_line();
+            }
             self.has_open_line.set(is_bar);
             drop(if is_bar { write!(io::stderr(), "\r{text}\x1b[K") } else { writeln!(io::stderr(), "{text}") });
         }
     }
 
     fn end_line(&self) {
-        self.has_open_line.take().then(|| drop(writeln!(io::stderr())));
+        if self.has_open_line.take() {
+            drop(writeln!(io::stderr()));
+        }
     }
 }
 

@@ -123,7 +123,8 @@ impl Quota {
                 self.change(cluster, &entity.names(), operations, "set").await
             }
             QuotaCommand::Remove { entity, keys } => {
-                let (names, both) = (entity.names(), Direction::ALL.map(|direction| direction.key().to_owned()));
+                let names = entity.names();
+                let both = Direction::ALL.map(|direction| direction.key().to_owned());
                 let wanted = if keys.is_empty() { both.as_slice() } else { keys };
                 // Brokers silently accept the removal of a quota that is not set, such as one with a misspelt name.
                 let set =

@@ -165,7 +165,9 @@ impl Cluster {
 
     /// See [`Connection::mute`].
     pub(super) fn mute(&mut self, node: i32, throttle_time_ms: i32) {
-        self.open.get_mut(&node).into_iter().for_each(|connection| connection.mute(throttle_time_ms));
+        if let Some(connection) = self.open.get_mut(&node) {
+            connection.mute(throttle_time_ms);
+        }
     }
 
     /// Returns whether the recipient supports any version of this request.

@@ -58,7 +58,8 @@ impl Connection {
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
         let client_id = StrBytes::from_string(client_id.to_owned());
-        let (served, auth) = (SortedMap::new(), AuthState::Untried);
+        let served = SortedMap::new();
+        let auth = AuthState::Untried;
         let mut connection = Self { stream, client_id, next_id: 1, request_timeout, served, auth, muted_until: None };
         // Every broker supports version 0.
         let response = connection.exchange(0, &ApiVersionsRequest::default()).await?;
@@ -151,7 +152,8 @@ impl Connection {
         request: &R,
     ) -> Result<(i16, Bytes), ClientError> {
         self.renew_session().await?;
-        let (like, version) = (*versions.start(), self.version_of(R::KEY, named::<R>(), versions)?);
+        let like = *versions.start();
+        let version = self.version_of(R::KEY, named::<R>(), versions)?;
         Ok((version, self.send(version, like, request)?.await?))
     }
 
@@ -161,7 +163,8 @@ impl Connection {
     }
 
     fn send<R: Request>(&mut self, version: i16, like: i16, request: &R) -> Result<Boxed<'_, Bytes>, ClientError> {
-        let (what, id) = (named::<R>(), self.next_id);
+        let what = named::<R>();
+        let id = self.next_id;
         let frame = framed(&self.next_header(R::KEY, version), R::header_version(like), &|bytes| {
             request.encode(bytes, like).map_err(|error| error.to_string())
         });

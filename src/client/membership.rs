@@ -114,7 +114,8 @@ impl Cluster {
         joined: &JoinGroupResponse,
         own: &[PartitionName],
     ) -> Result<Vec<SyncGroupRequestAssignment>, ClientError> {
-        let (mut parts, mut members) = (own.to_vec(), Vec::new());
+        let mut parts = own.to_vec();
+        let mut members = Vec::new();
         for member in &joined.members {
             let subscription: ConsumerProtocolSubscription = unversioned(member.metadata.clone())?;
             for topic in &subscription.topics {

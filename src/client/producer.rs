@@ -117,7 +117,8 @@ impl Producer {
     fn batch(&self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Batch {
         let (id, epoch) = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
-        let (transactional, wall_ms) = (self.id.is_some(), self.clock.now().wall_ms);
+        let transactional = self.id.is_some();
+        let wall_ms = self.clock.now().wall_ms;
         Batch {
             producer: (id, epoch, sequence),
             transactional,
@@ -147,7 +148,8 @@ impl Producer {
     }
 
     async fn add(&mut self, part: &PartitionName) -> Result<(), ClientError> {
-        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
+        let recipient = self.coordinator()?;
+        let (id, epoch) = self.identity;
         let topic =
             AddPartitionsToTxnTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![part.index]);
         let request = AddPartitionsToTxnRequest::default()
@@ -171,7 +173,8 @@ impl Producer {
         member: Option<&Membership>,
         offsets: &[(PartitionName, i64)],
     ) -> Result<(), ClientError> {
-        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
+        let recipient = self.coordinator()?;
+        let (id, epoch) = self.identity;
         let transactional_id = text(self.id.as_deref().unwrap_or_default());
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(transactional_id.clone().into())
@@ -209,7 +212,8 @@ impl Producer {
 
     /// Commits or aborts the transaction.
     pub async fn end(&mut self, commit: bool) -> Result<(), ClientError> {
-        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
+        let recipient = self.coordinator()?;
+        let (id, epoch) = self.identity;
         let request = EndTxnRequest::default()
             .with_transactional_id(text(self.id.as_deref().unwrap_or_default()).into())
             .with_producer_id(ProducerId(id))

@@ -133,15 +133,15 @@ impl Redrive<'_> {
                 named.and_then(|it| it.value).filter(|name| !name.is_empty()).ok_or(RedriveError::NoTopic)?
             }
         };
-        let (id, parts) =
-            (format!("{}{REDRIVE_SUFFIX}", self.group), cluster.topic(&topic).await?.parts().collect::<Vec<_>>());
+        let id = format!("{}{REDRIVE_SUFFIX}", self.group);
+        let parts = cluster.topic(&topic).await?.parts().collect::<Vec<_>>();
         // This ends an earlier redrive, so the position that is read next is final.
         let producer = match self.mode {
             Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,
             Mode::Count => Producer::plain(cluster),
         };
-        let (done, letters) =
-            (Redriven { dry_run: self.mode == Mode::Count, topic, ..Redriven::default() }, SortedMap::new());
+        let done = Redriven { dry_run: self.mode == Mode::Count, topic, ..Redriven::default() };
+        let letters = SortedMap::new();
         let mut run = Run {
             plan: self,
             producer,
@@ -235,7 +235,8 @@ impl Run<'_> {
         let bytes = |wanted: &str| record.headers().find(|(name, _)| *name == wanted.as_bytes())?.1;
         let header = |wanted| bytes(wanted).and_then(|bytes| str::from_utf8(bytes).ok());
         header(GROUP_HEADER).filter(|group| *group == self.plan.group)?;
-        let (topic, index) = (header(TOPIC_HEADER)?, header(PARTITION_HEADER)?.parse().ok()?);
+        let topic = header(TOPIC_HEADER)?;
+        let index = header(PARTITION_HEADER)?.parse().ok()?;
         let offset = header(OFFSET_HEADER)?.parse().ok()?;
         let key = record.key.filter(|key| *key != stand_in_key(self.plan.group, topic, index, offset));
         let copy = key.or(record.value).map(|_| Record {
@@ -247,7 +248,8 @@ impl Run<'_> {
             Letter { offset, written_ms: record.timestamp, topic_id: header(TOPIC_ID_HEADER).map(str::to_owned), copy };
         self.pass.0 += 1;
         self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
-        (self.taken, self.letter_bytes) = (self.taken + 1, self.letter_bytes + record.size);
+        self.taken = self.taken + 1;
+        self.letter_bytes = self.letter_bytes + record.size;
         Some(())
     }
 

@@ -50,7 +50,8 @@ impl Cluster {
             host: member.client_host.to_string(),
             assigned: member.assignment.topic_partitions.iter().flat_map(parts).collect(),
         };
-        let (state, assignor) = (group.group_state.to_string(), group.assignor_name.to_string());
+        let state = group.group_state.to_string();
+        let assignor = group.assignor_name.to_string();
         Ok(Some(GroupDetails {
             state,
             assignor,

@@ -61,7 +61,8 @@ type Drafted = SortedMap<(String, u64), Piece>;
 
 /// After an error it can be repeated.
 pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<'_>)) -> Result<Adopted, StoreError> {
-    let (mut journal, bucket) = ((setup.connect)(), Bucket::of(setup, adoption.cluster_id));
+    let mut journal = (setup.connect)();
+    let bucket = Bucket::of(setup, adoption.cluster_id);
     let (earlier, draft) = begin_draft(setup, &mut *journal, &bucket)?.unzip();
     let data = bucket.data()?;
     let stored: SortedSet<ObjectName> = data.iter().map(|(name, _)| *name).collect();
@@ -74,7 +75,9 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     let uploader = Uploader { setup, adoption, bucket: &bucket, drafted: drafted.unwrap_or_default() };
     // The names lie below the root's floor, so garbage collection deletes each object once no checkpoint names it.
     let name = |counter| ObjectName { claim: at.number - 1, counter, writer: setup.writer };
-    let (mut objects, mut done, mut reused_bytes) = ((0..).map(name).zip(objects).peekable(), 0, 0);
+    let mut objects = (0..).map(name).zip(objects).peekable();
+    let mut done = 0;
+    let mut reused_bytes = 0;
     while objects.peek().is_some() {
         progress(Progress::Bytes { doing: "uploading", done, total });
         let next = objects.by_ref().take(UPLOADS).collect();
@@ -91,7 +94,8 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
 
     // Another adoption may have finished meanwhile, and brokers may be serving it.
     begin_draft(setup, &mut *journal, &bucket)?;
-    let (wall_ms, floor) = (setup.timing.now().wall_ms, ObjectName { claim: at.number, ..ObjectName::default() });
+    let wall_ms = setup.timing.now().wall_ms;
+    let floor = ObjectName { claim: at.number, ..ObjectName::default() };
     manifest.checkpoints = vec![Retained { at, wall_ms, floor, is_root: true }];
     if adoption.completeness == Completeness::MayLackWrites {
         manifest.mark_restored();
@@ -110,7 +114,8 @@ fn begin_draft(
     journal: &mut dyn SharedJournal,
     bucket: &Bucket,
 ) -> Result<Option<(Position, Manifest)>, StoreError> {
-    let (id, folders) = (bucket.id(), setup.objects.folders()?);
+    let id = bucket.id();
+    let folders = setup.objects.folders()?;
     let newest = bucket.manifests()?.pop().map(|at| bucket.manifest(at).map(|it| (at, it))).transpose()?;
     // Every checkpoint of a broker, and every restore, leaves another list than an adoption does.
     let is_unused = newest.as_ref().is_none_or(|(_, it)| matches!(it.checkpoints[..], [only] if only.is_root));
@@ -147,24 +152,33 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
             .step_by(as_usize(setup.sizes.object_bytes))
             .map(move |at| Part { file, range: at..size.min(at + setup.sizes.object_bytes) })
     };
-    let (mut files, mut parts, mut dirs) = (Vec::new(), Vec::new(), SortedSet::new());
+    let mut files = Vec::new();
+    let mut parts = Vec::new();
+    let mut dirs = SortedSet::new();
     for (number, path) in (0..).zip(adoption.paths) {
-        let (disk, unreadable) = (adoption.disk, |error| StoreError::from_read(path, &error));
-        let (size, modified_ms) = (disk.size(Path::new(path)), disk.modified_ms(Path::new(path)));
-        let (size, modified_ms, mut inline) = (size.map_err(unreadable)?, modified_ms.map_err(unreadable)?, Vec::new());
+        let disk = adoption.disk;
+        let unreadable = |error| StoreError::from_read(path, &error);
+        let size = disk.size(Path::new(path));
+        let modified_ms = disk.modified_ms(Path::new(path));
+        let size = size.map_err(unreadable)?;
+        let modified_ms = modified_ms.map_err(unreadable)?;
+        let mut inline = Vec::new();
         match size < setup.sizes.inline_bytes {
             true => read(disk, path, &(0..size), &mut inline)?,
             false => parts.extend(cut(Some(files.len()), size)),
         }
         dirs.extend(path.split_once('/').map(|(dir, _)| dir.to_owned()));
-        let (path, inline, pieces) = (path.clone(), Bytes::from(inline), Arc::default());
+        let path = path.clone();
+        let inline = Bytes::from(inline);
+        let pieces = Arc::default();
         files.push(ListedFile { path, number, modified_ms, inline, pieces });
     }
     let meta_bytes = setup.cache.size(Path::new(META)).map_err(|error| StoreError::from_read(META, &error))?;
     // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
     let mut objects = into_objects(parts, |part| length(&part.range), &setup.sizes);
     objects.extend(cut(None, meta_bytes).map(|part| vec![part]));
-    let (next_file, dirs) = (files.len() as u64, dirs.into_iter().collect());
+    let next_file = files.len() as u64;
+    let dirs = dirs.into_iter().collect();
     Ok((
         Manifest { format: setup.format, checkpoints: Vec::new(), next_file, meta: Spans::default(), dirs, files },
         objects,
@@ -173,7 +187,8 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
 
 /// Appends a range of a file to `into`.
 fn read(disk: &dyn Disk, path: &str, range: &Range<u64>, into: &mut Vec<u8>) -> Result<(), StoreError> {
-    let (start, wanted) = (into.len(), as_usize(length(range)));
+    let start = into.len();
+    let wanted = as_usize(length(range));
     into.resize(start + wanted, 0);
     let read = disk.open(Path::new(path)).and_then(|file| file.read_at(into.split_at_mut(start).1, range.start));
     match read.map_err(|error| StoreError::from_read(path, &error))? {
@@ -192,9 +207,12 @@ struct Uploader<'a> {
 impl Uploader<'_> {
     /// Uploads the parts that the draft lacks as one object, and returns the pieces of all parts.
     fn upload(&self, name: ObjectName, parts: Vec<Part>) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
-        let (mut bytes, mut new, mut pieces) = (Vec::new(), Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut new = Vec::new();
+        let mut pieces = Vec::new();
         for part in parts {
-            let (start, path) = (bytes.len(), part.file.and_then(|file| self.adoption.paths.get(file)));
+            let start = bytes.len();
+            let path = part.file.and_then(|file| self.adoption.paths.get(file));
             match path {
                 Some(path) => read(self.adoption.disk, path, &part.range, &mut bytes)?,
                 None => read(&*self.setup.cache, META, &part.range, &mut bytes)?,

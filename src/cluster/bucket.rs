@@ -309,7 +309,8 @@ impl Bucket {
 
     /// Compares a manifest with the objects that are there.
     pub(super) fn usage_of(&self, manifest: &Manifest) -> Result<BucketUsage, Unavailable> {
-        let (data, mut named) = (self.data()?, manifest.objects());
+        let data = self.data()?;
+        let mut named = manifest.objects();
         data.iter().for_each(|(name, _)| _ = named.remove(name));
         Ok(BucketUsage {
             checkpoints: manifest.checkpoints.clone(),

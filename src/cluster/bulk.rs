@@ -50,7 +50,8 @@ impl Meter {
         // The bucket's latency slows producers, and that must not send them back at once.
         let passed_ms = if self.is_beyond { passed_ms.div_ceil(2) } else { passed_ms };
         let ahead_bytes = self.ahead_bytes.saturating_sub(within(passed_ms)).saturating_add(bytes);
-        (self.ahead_bytes, self.mono_ms) = (ahead_bytes.min(within(MEMORY_MS)), mono_ms.max(self.mono_ms));
+        self.ahead_bytes = ahead_bytes.min(within(MEMORY_MS));
+        self.mono_ms = mono_ms.max(self.mono_ms);
         self.is_beyond = ahead_bytes >= within(BURST_MS);
         self.is_beyond
     }
@@ -135,7 +136,8 @@ impl Pack {
 
     /// Uploads the object, and only then sends its pieces. Returns its size.
     pub fn upload(self) -> io::Result<usize> {
-        let (mirror, size) = (&self.writer.mirror, self.bytes.len());
+        let mirror = &self.writer.mirror;
+        let size = self.bytes.len();
         let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
         match mirror.upload(&self.object.name, &self.bytes) {
             Ok(()) => {}
@@ -143,7 +145,9 @@ impl Pack {
             Err(error) => return Err(io::Error::other(error)),
         }
         for ((node, truncations), piece) in self.files.iter().zip(self.pieces) {
-            let (_changing, file, wall_ms) = (node.changing.lock(), node.number, mirror.now().wall_ms);
+            let _changing = node.changing.lock();
+            let file = node.number;
+            let wall_ms = mirror.now().wall_ms;
             let mut state = mirror.state.lock();
             if node.content.lock().truncations != *truncations || state.directory.node(file).is_none() {
                 continue;

@@ -130,7 +130,8 @@ impl Cache {
     pub(super) fn chunk(self: &Arc<Self>, at: u64, parts: &[IoSlice<'_>]) -> io::Result<Arc<Chunk>> {
         let number = self.newest.fetch_add(1, Ordering::Relaxed) + 1;
         let file = Mutex::new(Some(self.disk.create(&path_of(number)).map_err(|error| self.failed(error))?));
-        let (cache, last_used) = (Arc::clone(self), AtomicU64::new(number));
+        let cache = Arc::clone(self);
+        let last_used = AtomicU64::new(number);
         let (written, is_needed_to_open, unread_bytes) = Default::default();
         let chunk = Arc::new(Chunk { cache, number, at, file, written, last_used, is_needed_to_open, unread_bytes });
         self.count_as_open(&chunk);
@@ -212,11 +213,13 @@ impl Chunk {
     }
 
     fn read_verified(self: &Arc<Self>, range: &Range<u64>, into: &mut Vec<u8>) -> io::Result<()> {
-        let (start, end) = (as_usize(range.start - self.at), as_usize(range.end - self.at));
+        let start = as_usize(range.start - self.at);
+        let end = as_usize(range.end - self.at);
         let block_bytes = self.cache.sizes.block_bytes;
         let blocks = start / block_bytes..end.div_ceil(block_bytes);
         let written = self.written.lock();
-        let (length, sums) = (written.length, written.sums.get(blocks.clone()).map(<[u32]>::to_vec));
+        let length = written.length;
+        let sums = written.sums.get(blocks.clone()).map(<[u32]>::to_vec);
         drop(written);
         let sums = sums.filter(|_| end <= length).ok_or(io::ErrorKind::UnexpectedEof)?;
         let mut buffer = vec![0; block_bytes];
@@ -250,7 +253,8 @@ impl Written {
             let (block, rest) = bytes.split_at(bytes.len().min(block_bytes - filled));
             let before = if filled == 0 { None } else { self.sums.pop() };
             self.sums.push(crc32c::crc32c_append(before.unwrap_or(0), block));
-            (self.length, bytes) = (self.length + block.len(), rest);
+            self.length = self.length + block.len();
+            bytes = rest;
         }
     }
 }

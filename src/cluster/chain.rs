@@ -58,7 +58,8 @@ pub(super) enum Resync {
 
 impl Chain {
     pub(super) fn new(journal: Box<dyn SharedJournal>, mirror: &Mirror, confirmed: Position) -> Self {
-        let (cluster_id, limit_bytes) = (mirror.cluster_id().to_owned(), mirror.limits().copies_bytes);
+        let cluster_id = mirror.cluster_id().to_owned();
+        let limit_bytes = mirror.limits().copies_bytes;
         Self { journal, cluster_id, confirmed, copies: VecDeque::new(), copies_bytes: 0, limit_bytes, loss: Loss::None }
     }
 
@@ -105,7 +106,8 @@ impl Chain {
         }
         let known = if is_in(Bug::ResyncFromLastSent) { self.end() } else { self.confirmed };
         // In the other order, a trim between the two calls would look like a loss.
-        let (is_contained, bounds) = (self.journal.contains(known)?, self.journal.bounds()?);
+        let is_contained = self.journal.contains(known)?;
+        let bounds = self.journal.bounds()?;
         if let Some(next) = self.copies.iter().position(|(after, _)| *after == bounds.last) {
             return self.append_again(next);
         }
@@ -115,7 +117,8 @@ impl Chain {
         if is_contained || known.number < bounds.first.number {
             return Ok(if is_contained { Resync::Overtaken } else { Resync::Trimmed });
         }
-        let (confirmed, last) = (known.number, bounds.last.number);
+        let confirmed = known.number;
+        let last = bounds.last.number;
         let reason =
             format!("the database has lost confirmed data: it lacks frame {confirmed}, and ends with frame {last}");
         match self.repairable_loss(seen, bounds.last, mono_ms).filter(|_| !is_in(Bug::HaltedDuringRepair)) {

@@ -129,7 +129,8 @@ impl Checkpoint {
     }
 
     fn forget_removed(&mut self, writer: &Writer) {
-        let (state, files) = (writer.mirror.state.lock(), &self.manifest.files);
+        let state = writer.mirror.state.lock();
+        let files = &self.manifest.files;
         let exists = |part: &Part| {
             part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.node(it.number).is_some())
         };
@@ -162,7 +163,8 @@ impl Checkpoint {
         if !(is_in(Bug::ManifestBeforeStored) && writer.last_cut() != self.cut_before) {
             writer.confirm()?;
         }
-        let (mirror, at) = (&writer.mirror, writer.last_cut());
+        let mirror = &writer.mirror;
+        let at = writer.last_cut();
         if self.manifest.checkpoints.last().is_none_or(|last| last.at != at) {
             writer.save_deletions()?;
             let tails = reaches(&mirror.bucket.tails()?);
@@ -202,7 +204,9 @@ fn cut(
     for (file, length, held) in small {
         let mut bytes = Vec::new();
         read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
-        manifest.files.get_mut(file).into_iter().for_each(|file| file.inline = std::mem::take(&mut bytes).into());
+        if let Some(file) = manifest.files.get_mut(file) {
+            file.inline = std::mem::take(&mut bytes).into();
+        }
     }
     let moved = repacked(&mut manifest, &parts, mirror.sizes());
     parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
@@ -267,7 +271,10 @@ type SmallFile = (usize, u64, Spans<Local>);
 
 /// Returns the manifest without the new pieces, the parts for those, and the files that the manifest holds itself.
 fn list_files(state: &State, sizes: &Sizes) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
-    let (directory, mut files, mut parts, mut small) = (&state.directory, Vec::new(), Vec::new(), Vec::new());
+    let directory = &state.directory;
+    let mut files = Vec::new();
+    let mut parts = Vec::new();
+    let mut small = Vec::new();
     for (dir, name, node) in
         directory.dirs().iter().flat_map(|(dir, files)| files.iter().map(move |(name, node)| (dir, name, node)))
     {
@@ -279,11 +286,15 @@ fn list_files(state: &State, sizes: &Sizes) -> (Manifest, Vec<Part>, Vec<SmallFi
             let part = |range| Part { file: Some(files.len()), from: Origin::Held(content.local.part(&range)), range };
             parts.extend(new_ranges(&content, sizes).into_iter().map(part));
         }
-        let (number, modified_ms, pieces) = (node.number, content.modified_ms, Arc::clone(&content.pieces));
+        let number = node.number;
+        let modified_ms = content.modified_ms;
+        let pieces = Arc::clone(&content.pieces);
         files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
     }
-    let (checkpoints, dirs) = (state.checkpoints.clone(), directory.dirs().keys().cloned().collect());
-    let (format, next_file) = (state.format, directory.next_file);
+    let checkpoints = state.checkpoints.clone();
+    let dirs = directory.dirs().keys().cloned().collect();
+    let format = state.format;
+    let next_file = directory.next_file;
     (Manifest { format, checkpoints, next_file, meta: Spans::default(), dirs, files }, parts, small)
 }
 
@@ -294,7 +305,8 @@ pub(super) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
     let size = file.size().map_err(|error| cache.failed(error))?;
     let step = mirror.sizes().meta_object_bytes;
     let part = |start: u64| {
-        let (range, mut held) = (start..size.min(start + step), Spans::default());
+        let range = start..size.min(start + step);
+        let mut held = Spans::default();
         let mut bytes = vec![0; as_usize(length(&range))];
         match file.read_at(&mut bytes, start).map_err(|error| cache.failed(error))? {
             read if read < bytes.len() => return Err(cache.failed(io::ErrorKind::UnexpectedEof.into())),
@@ -311,9 +323,12 @@ fn repacked(manifest: &mut Manifest, new: &[Part], sizes: &Sizes) -> Vec<Part> {
         let replaced = file
             .and_then(|file| manifest.files.get_mut(file))
             .filter(|file| !file.pieces.overlapping(range).is_empty());
-        replaced.into_iter().for_each(|file| Arc::make_mut(&mut file.pieces).remove(range.clone()));
+        if let Some(file) = replaced {
+            Arc::make_mut(&mut file.pieces).remove(range.clone());
+        }
     }
-    let (sparse, mut parts) = (sparse_objects(&manifest.files, sizes), Vec::new());
+    let sparse = sparse_objects(&manifest.files, sizes);
+    let mut parts = Vec::new();
     for (file, listed) in manifest.files.iter().enumerate() {
         let spans = listed.pieces.all().iter().filter(|span| sparse.contains(&span.value.object));
         parts.extend(spans.map(|span| Part {
@@ -334,7 +349,8 @@ pub(super) fn upload(
 ) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
     let bucket = &mirror.bucket;
     let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
-    let (mut source, mut included): (Option<(ObjectName, Option<Bytes>)>, Vec<&Part>) = (None, Vec::new());
+    let mut source: Option<(ObjectName, Option<Bytes>)> = None;
+    let mut included: Vec<&Part> = Vec::new();
     for part in parts {
         match &part.from {
             Origin::Held(held) => read_held(held, &part.range, &mut bytes).map_err(unreadable)?,

@@ -36,7 +36,8 @@ pub fn unfit_members(members: &[Description]) -> Vec<String> {
 
 /// Clients that are told one address for two node ids may never reach the leader.
 fn shared_addresses(members: &[Description]) -> Vec<String> {
-    let (mut owners, mut found) = (SortedMap::new(), Vec::new());
+    let mut owners = SortedMap::new();
+    let mut found = Vec::new();
     for (node, contact) in members.iter().filter_map(|member| Some((member.node, member.contact.as_ref()?))) {
         for (name, address) in &contact.listeners {
             let first = *owners.entry(address.to_string()).or_insert(node);

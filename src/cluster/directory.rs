@@ -24,7 +24,8 @@ impl Directory {
         let dirs = manifest.dirs.into_iter().map(|dir| (dir, Dir::new())).collect();
         let mut directory = Self { dirs, files: SortedMap::new(), next_file: manifest.next_file };
         for file in manifest.files {
-            let (size, ListedFile { path, number, modified_ms, inline, pieces }) = (file.length(), file);
+            let size = file.length();
+            let ListedFile { path, number, modified_ms, inline, pieces } = file;
             let mut content = Content { size, sent: size, modified_ms, pieces, ..Content::default() };
             content.local.put(0..inline.len() as u64, Local::Memory(inline));
             directory.place(&path, ReplicatedFile::new(number, content))?;
@@ -119,13 +120,15 @@ fn change(content: &mut Content, entry: &Entry) -> io::Result<()> {
         if *at != sent {
             return gap(*at, sent);
         }
-        (content.sent, content.modified_ms) = (at + bytes.len() as u64, *wall_ms);
+        content.sent = at + bytes.len() as u64;
+        content.modified_ms = *wall_ms;
     } else if let Entry::Stored { used, piece, .. } = entry {
         if used.start > sent {
             return gap(used.start, sent);
         }
         Arc::make_mut(&mut content.pieces).put(used.clone(), *piece);
-        (content.sent, content.size) = (sent.max(used.end), content.size.max(used.end));
+        content.sent = sent.max(used.end);
+        content.size = content.size.max(used.end);
     } else if let Entry::Truncate { length, .. } = entry {
         content.truncate(*length);
     }

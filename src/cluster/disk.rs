@@ -210,7 +210,8 @@ impl Disk for ClusterDisk {
 
     /// Records are refused when the journal nears its limit, or the cache is full of bytes that the bucket lacks.
     fn free_bytes(&self) -> io::Result<u64> {
-        let (limits, kept) = (self.mirror().setup.limits, self.mirror().counters.kept_bytes.load(Ordering::Relaxed));
+        let limits = self.mirror().setup.limits;
+        let kept = self.mirror().counters.kept_bytes.load(Ordering::Relaxed);
         Ok(limits.journal_bytes.saturating_sub(self.0.journal_bytes()).min(limits.cache_bytes.saturating_sub(kept)))
     }
 
@@ -242,10 +243,8 @@ impl Handle {
         if unsent == 0 {
             return Ok(false);
         }
-        let (file, length) = (
-            self.node.number,
-            if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) },
-        );
+        let file = self.node.number;
+        let length = if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) };
         let mut bytes = vec![0; as_usize(length)];
         self.mirror().read(&self.node, &mut bytes, at)?;
         let wall_ms = self.mirror().setup.timing.now().wall_ms;
@@ -287,7 +286,8 @@ impl File for Handle {
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
-        let (_changing, file) = (self.node.changing.lock(), self.node.number);
+        let _changing = self.node.changing.lock();
+        let file = self.node.number;
         if length > self.node.size() {
             return Err(ErrorKind::Unsupported.into());
         }

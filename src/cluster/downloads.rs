@@ -59,7 +59,9 @@ impl Downloads {
     ) -> Option<Outcome> {
         if let Some(outcome) = state.outcomes.get(&(piece.object, piece.offset)) {
             let queued = state.queue.iter().position(|(_, queued)| is_awaited && *queued == piece);
-            queued.and_then(|at| state.queue.remove(at)).into_iter().for_each(|first| state.queue.push_front(first));
+            if let Some(first) = queued.and_then(|at| state.queue.remove(at)) {
+                state.queue.push_front(first);
+            }
             return Some(Arc::clone(outcome));
         }
         match (is_awaited, state.queue.len()) {

@@ -49,7 +49,8 @@ impl Mirror {
         let limit = self.setup.limits.cache_bytes;
         let logs = self.state.lock().directory.dirs().len() as u64;
         self.cache.tail_bytes.store(limit / (TAILS_DIVISOR * logs.max(1)), Ordering::Relaxed);
-        let (is_above, aim) = (self.cache.bytes() > limit, limit - limit / SLACK_DIVISOR);
+        let is_above = self.cache.bytes() > limit;
+        let aim = limit - limit / SLACK_DIVISOR;
         if is_above {
             self.evict_down_to(aim);
         }
@@ -80,7 +81,8 @@ impl Mirror {
     }
 
     fn candidates(&self) -> Vec<Candidate> {
-        let (state, mut candidates) = (self.state.lock(), Vec::new());
+        let state = self.state.lock();
+        let mut candidates = Vec::new();
         for files in state.directory.dirs().values() {
             let active = files.keys().rev().find(|name| name.ends_with(".log"));
             for (name, node) in files.iter() {

@@ -56,7 +56,9 @@ pub fn export(
         files.extend(names.iter().map(|(name, node)| (format!("{dir}/{name}"), Arc::clone(node))));
     }
     drop(state);
-    let (total, mut done, mut next) = (files.iter().map(|(_, node)| node.size()).sum(), 0, Vec::new());
+    let total = files.iter().map(|(_, node)| node.size()).sum();
+    let mut done = 0;
+    let mut next = Vec::new();
     let mut copy_next = |next: &mut Vec<Part>| {
         progress(Progress::Bytes { doing: "downloading", done, total });
         done += next.iter().map(|part| part.range.end - part.range.start).sum::<u64>();
@@ -66,7 +68,8 @@ pub fn export(
             .collect::<Result<(), _>>()
     };
     for (path, node) in &files {
-        let (file, mut at) = (to.create(Path::new(path)).map_err(unwritten)?, 0);
+        let file = to.create(Path::new(path)).map_err(unwritten)?;
+        let mut at = 0;
         while let Some(part) = Part::at(node, at, &file).map_err(|error| StoreError::from_read(path, &error))? {
             at = part.range.end;
             next.push(part);
@@ -100,7 +103,8 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     }
     // The sign is read first, so it is never ahead of a journal that goes on.
     let sign = Bucket::of(setup, &identity.id).last_sign()?;
-    let (wall_ms, last) = (setup.timing.now().wall_ms, journal.bounds()?.last.number);
+    let wall_ms = setup.timing.now().wall_ms;
+    let last = journal.bounds()?.last.number;
     if let Some(sign) = sign.filter(|sign| sign.at.number > last && identity.halted.is_none()) {
         return refused(format!(
             "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that \
@@ -120,8 +124,11 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
 }
 
 fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
-    let (name, mut bytes, mut at) = (Path::new(META), vec![0; as_usize(setup.sizes.object_bytes)], 0);
-    let (from, copy) = (setup.cache.open(name)?, to.create(name)?);
+    let name = Path::new(META);
+    let mut bytes = vec![0; as_usize(setup.sizes.object_bytes)];
+    let mut at = 0;
+    let from = setup.cache.open(name)?;
+    let copy = to.create(name)?;
     to.make_private(name)?;
     loop {
         match from.read_at(&mut bytes, at)? {

@@ -128,8 +128,11 @@ impl Follower {
                 "an object of the newest checkpoint is lost, so an earlier one is used"
             );
         }
-        let (chain, mirror, knows_bucket) = (Chain::new(journal, &mirror, start), Arc::new(mirror), newest.is_some());
-        let (unapplied, step) = (VecDeque::new(), Step::Read);
+        let chain = Chain::new(journal, &mirror, start);
+        let mirror = Arc::new(mirror);
+        let knows_bucket = newest.is_some();
+        let unapplied = VecDeque::new();
+        let step = Step::Read;
         Ok(Self {
             mirror,
             chain,
@@ -215,7 +218,8 @@ impl Follower {
         self.step = Step::Resync;
         let mut polled = Polled::default();
         for row in self.chain.journal.read(self.chain.end())? {
-            let (end, frame) = (self.chain.end(), Frame::decode(&row, self.mirror.setup.format)?);
+            let end = self.chain.end();
+            let frame = Frame::decode(&row, self.mirror.setup.format)?;
             if (row.at.number, frame.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
@@ -256,7 +260,8 @@ impl Follower {
             Resync::Overtaken => {
                 self.unapplied.clear();
                 self.chain.forget_unconfirmed();
-                (self.step, self.is_vacant) = (Step::Read, false);
+                self.step = Step::Read;
+                self.is_vacant = false;
                 Ok(false)
             }
             Resync::Trimmed => {
@@ -284,9 +289,11 @@ impl Follower {
         if self.step != Step::Read && !self.resync()? {
             return Ok(None);
         }
-        let (setup, end) = (&self.mirror.setup, self.chain.end());
+        let setup = &self.mirror.setup;
+        let end = self.chain.end();
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
-        let (wall_ms, confirmed) = (setup.timing.now().wall_ms, self.chain.confirmed.number);
+        let wall_ms = setup.timing.now().wall_ms;
+        let confirmed = self.chain.confirmed.number;
         // A newer release keeps the cluster's format, so that the one before it can still take over.
         let claimed = self.unapplied.iter().rev().find_map(|(_, frame)| frame.claimed_format());
         let format = if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.mirror.format()) };

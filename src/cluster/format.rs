@@ -149,7 +149,9 @@ impl Piece {
     }
 
     pub(super) fn decode(from: &mut Reader<'_>) -> Option<(Range<u64>, Self)> {
-        let (used, at, object) = (from.u64()?..from.u64()?, from.u64()?, ObjectName::decode(from)?);
+        let used = from.u64()?..from.u64()?;
+        let at = from.u64()?;
+        let object = ObjectName::decode(from)?;
         let mut number = || from.array().map(u32::from_be_bytes);
         let piece = Self { at, object, length: number()?, crc: number()?, offset: number()?, object_bytes: number()? };
         (at <= used.start && used.end <= piece.range().end).then_some((used, piece))
@@ -228,7 +230,8 @@ impl Entry {
             },
             7 => Self::Truncate { file: from.u64()?, length: from.u64()? },
             8 => {
-                let (file, (used, piece)) = (from.u64()?, Piece::decode(from)?);
+                let file = from.u64()?;
+                let (used, piece) = Piece::decode(from)?;
                 Self::Stored { file, used, piece }
             }
             9 => Self::Claim { node: from.i32()?, format: from.u8()? },
@@ -249,7 +252,9 @@ impl Frame {
 
     pub(super) fn decode(row: &Row, known: u8) -> Result<Self, StoreError> {
         let decode = |format, mut from: Reader<'_>| {
-            let (predecessor, wall_ms, confirmed) = (from.i64()?, from.i64()?, from.i64()?);
+            let predecessor = from.i64()?;
+            let wall_ms = from.i64()?;
+            let confirmed = from.i64()?;
             let mut entries = Vec::new();
             while !from.is_empty() {
                 entries.push(Entry::decode(&mut from, &row.body)?);

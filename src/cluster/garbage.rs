@@ -37,8 +37,9 @@ pub(super) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches)
     if history_ms == KEEP_ALL {
         return;
     }
-    let (mut ages_ms, mut age_ms, longest_ms) =
-        (vec![0; list.len()], 0_i64, (history_ms / 2).clamp(1, LONGEST_STEP_MS));
+    let mut ages_ms = vec![0; list.len()];
+    let mut age_ms = 0_i64;
+    let longest_ms = (history_ms / 2).clamp(1, LONGEST_STEP_MS);
     for (own_ms, (checkpoint, next)) in ages_ms.iter_mut().zip(list.iter().zip(list.iter().skip(1))).rev() {
         age_ms = age_ms.saturating_add(next.wall_ms.saturating_sub(checkpoint.wall_ms).clamp(0, longest_ms));
         *own_ms = age_ms;

@@ -50,7 +50,8 @@ fn encode_pieces(pieces: &Spans<Piece>, out: &mut Writer) {
 }
 
 fn decode_pieces(from: &mut Reader<'_>) -> Option<Spans<Piece>> {
-    let (mut pieces, mut reached) = (Spans::default(), 0);
+    let mut pieces = Spans::default();
+    let mut reached = 0;
     for (used, piece) in decode_list(from, Piece::decode)? {
         (std::mem::replace(&mut reached, used.end) == used.start).then_some(())?;
         pieces.put(used, piece);
@@ -74,8 +75,11 @@ impl Manifest {
 
     pub(super) fn decode(bytes: &[u8], at: Position, known: u8) -> Result<Self, StoreError> {
         let file = |from: &mut Reader<'_>| {
-            let (path, number, modified_ms) = (from.text()?.to_owned(), from.u64()?, from.i64()?);
-            let (inline, pieces) = (Bytes::copy_from_slice(from.blob()?), Arc::new(decode_pieces(from)?));
+            let path = from.text()?.to_owned();
+            let number = from.u64()?;
+            let modified_ms = from.i64()?;
+            let inline = Bytes::copy_from_slice(from.blob()?);
+            let pieces = Arc::new(decode_pieces(from)?);
             Some(ListedFile { path, number, modified_ms, inline, pieces })
         };
         unseal(
@@ -85,9 +89,11 @@ impl Manifest {
             &|| format!("the manifest of checkpoint {} in the bucket", at.number),
             |format, mut from| {
                 let from = &mut from;
-                let (checkpoints, next_file, meta) = (decode_retained(from)?, from.u64()?, decode_pieces(from)?);
-                let (dirs, files) =
-                    (decode_list(from, |from| from.text().map(str::to_owned))?, decode_list(from, file)?);
+                let checkpoints = decode_retained(from)?;
+                let next_file = from.u64()?;
+                let meta = decode_pieces(from)?;
+                let dirs = decode_list(from, |from| from.text().map(str::to_owned))?;
+                let files = decode_list(from, file)?;
                 let is_whole = from.is_empty() && checkpoints.last()?.at == at;
                 is_whole.then_some(Self { format, checkpoints, next_file, meta, dirs, files })
             },

@@ -198,7 +198,9 @@ impl Contact {
     }
 
     fn decode(from: &mut Reader<'_>) -> Option<Self> {
-        let (rack, certificate, lease_ms) = (from.optional_text()?.map(str::to_owned), from.array()?, from.i64()?);
+        let rack = from.optional_text()?.map(str::to_owned);
+        let certificate = from.array()?;
+        let lease_ms = from.i64()?;
         let tunnel = Address::decode(from)?;
         let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), Address::decode(from)?)))?;
         Some(Self { rack, listeners, tunnel, certificate, lease_ms, settings: None })
@@ -209,12 +211,17 @@ impl Description {
     /// Returns `None` if a newer release has written it in another way.
     pub fn of(member: &Member) -> Option<Self> {
         let from = &mut Reader::versioned(&member.body, VERSION)?;
-        let (leads, position, format, release) = (from.u8()? != 0, from.i64()?, from.u8()?, from.text()?.to_owned());
+        let leads = from.u8()? != 0;
+        let position = from.i64()?;
+        let format = from.u8()?;
+        let release = from.text()?.to_owned();
         let (contact, condition) = match from.is_empty() {
             true => (None, Condition::default()),
             false => {
                 let standing = *Standing::ALL.get(usize::from(from.u8()?))?;
-                let (is_isolated, lag_ms, contact) = (from.u8()? != 0, from.i64()?, Contact::decode(from)?);
+                let is_isolated = from.u8()? != 0;
+                let lag_ms = from.i64()?;
+                let contact = Contact::decode(from)?;
                 let served = from.array().zip(from.array()).map(|(partitions, bytes)| Served {
                     partitions: u32::from_be_bytes(partitions),
                     bytes: u64::from_be_bytes(bytes),
@@ -237,7 +244,8 @@ impl Description {
         let mut all: Vec<Self> = roster.members.iter().filter_map(Self::of).collect();
         let newest = all.iter().filter(|member| member.leads).map(|member| member.position).max();
         for deposed in all.iter_mut().filter(|member| member.leads && Some(member.position) != newest) {
-            (deposed.leads, deposed.condition) = (false, Condition::default());
+            deposed.leads = false;
+            deposed.condition = Condition::default();
         }
         all
     }

@@ -107,7 +107,9 @@ impl Database {
 
     fn create(&mut self, id: &str, first: &Row) {
         let identity = Some(Identity { id: id.to_owned(), halted: None });
-        let (faults, promotions, now_ms) = (std::mem::take(&mut self.faults), self.promotions, self.now_ms);
+        let faults = std::mem::take(&mut self.faults);
+        let promotions = self.promotions;
+        let now_ms = self.now_ms;
         *self = Self { identity, replicated: first.at.number, faults, promotions, now_ms, ..Self::default() };
         self.table(first.at.lap).insert(first.at.number, first.clone());
     }
@@ -229,7 +231,9 @@ impl SharedJournal for MemJournal {
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
         let hook = self.database.lock().before_append.clone();
-        hook.into_iter().for_each(|hook| hook(row));
+        if let Some(hook) = hook {
+            hook(row);
+        }
         let mut database = self.database.lock();
         let fault = database.begin_call(self.is_unaffected, &mut self.promotions);
         let appended = match fault {
@@ -247,7 +251,8 @@ impl SharedJournal for MemJournal {
     }
 
     fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
-        let (mut database, mut bytes) = (self.call()?, 0);
+        let mut database = self.call()?;
+        let mut bytes = 0;
         let fits = |row: &&Row| {
             let is_first = bytes == 0;
             bytes += row.body.len();
@@ -299,12 +304,9 @@ impl SharedJournal for MemJournal {
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         let expired_ms = database.now_ms - MEMBER_MS;
-        database
-            .members
-            .get_mut(&node)
-            .filter(|(it, _)| it.writer == writer)
-            .into_iter()
-            .for_each(|row| row.1 = expired_ms);
+        if let Some(row) = database.members.get_mut(&node).filter(|(it, _)| it.writer == writer) {
+            row.1 = expired_ms;
+        }
         Ok(())
     }
 
@@ -393,7 +395,9 @@ impl MemObjects {
 impl Objects for MemObjects {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let hook = self.0.lock().before_put.clone();
-        hook.into_iter().for_each(|hook| hook(name));
+        if let Some(hook) = hook {
+            hook(name);
+        }
         self.call(|objects| drop(objects.insert(name.to_owned(), bytes)))
     }
 

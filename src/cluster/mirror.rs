@@ -146,8 +146,9 @@ impl Mirror {
                 (Replica::open(&setup.cache_root)?, State { format, directory, checkpoints, ..State::default() })
             }
         };
-        let (cache, replica, state) =
-            (Cache::create(Arc::clone(&setup.cache), setup.sizes)?, Mutex::new(replica), Mutex::new(state));
+        let cache = Cache::create(Arc::clone(&setup.cache), setup.sizes)?;
+        let replica = Mutex::new(replica);
+        let state = Mutex::new(state);
         Ok(Self {
             setup,
             bucket,

@@ -59,7 +59,8 @@ impl ReplicatedFile {
     pub(super) fn append(&self, cache: &Arc<Cache>, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
         let _changing = self.changing.lock();
         let content = self.content.lock();
-        let (size, last) = (content.size, content.local.all().last().filter(|last| last.range.end == pos).cloned());
+        let size = content.size;
+        let last = content.local.all().last().filter(|last| last.range.end == pos).cloned();
         let is_stored = |chunk: &Chunk| content.pieces.find(chunk.at).is_some();
         let takes_more = match last.as_ref().map(|last| &last.value) {
             Some(Local::Chunk(chunk)) => chunk.end() == pos && pos - chunk.at < cache.chunk_limit(is_stored(chunk)),
@@ -140,7 +141,9 @@ impl Content {
         }
         self.local.cut(length);
         self.truncations += u64::from(length < self.size);
-        (self.size, self.sent, self.intact) = (self.size.min(length), self.sent.min(length), self.intact.min(length));
+        self.size = self.size.min(length);
+        self.sent = self.sent.min(length);
+        self.intact = self.intact.min(length);
     }
 }
 

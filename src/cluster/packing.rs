@@ -49,10 +49,12 @@ pub(super) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<O
     sort_by_key(&mut objects, |(_, (used, size))| (used << 16) / size.max(&1));
     let allowed =
         sizes.tolerated_waste_bytes.max(objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR);
-    let (mut waste, mut moved) = (objects.iter().map(|(_, (used, size))| size.saturating_sub(*used)).sum::<u64>(), 0);
+    let mut waste = objects.iter().map(|(_, (used, size))| size.saturating_sub(*used)).sum::<u64>();
+    let mut moved = 0;
     let is_due = |(_, (used, size)): &(ObjectName, (u64, u64))| {
         let is_due = waste > allowed && moved < REPACKED_OBJECTS * sizes.object_bytes;
-        (waste, moved) = (waste - size.saturating_sub(*used), moved + used);
+        waste = waste - size.saturating_sub(*used);
+        moved = moved + used;
         is_due
     };
     objects.into_iter().take_while(is_due).map(|(name, _)| name).collect()
@@ -60,7 +62,8 @@ pub(super) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<O
 
 /// Splits parts into the contents of objects, and keeps their order.
 pub(super) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64, sizes: &Sizes) -> Vec<Vec<T>> {
-    let (mut objects, mut filled): (Vec<Vec<T>>, u64) = (Vec::new(), 0);
+    let mut objects: Vec<Vec<T>> = Vec::new();
+    let mut filled: u64 = 0;
     for part in parts {
         filled += size(&part);
         match objects.last_mut().filter(|_| filled <= sizes.object_bytes) {
@@ -80,11 +83,13 @@ pub(super) fn pack(
     bytes: &[u8],
     ranges: impl IntoIterator<Item = Range<u64>>,
 ) -> io::Result<Vec<Piece>> {
-    let (small, mut rest) = (|count: usize| u32::try_from(count).ok(), bytes);
+    let small = |count: usize| u32::try_from(count).ok();
+    let mut rest = bytes;
     let piece = |range: Range<u64>| {
         let offset = small(bytes.len() - rest.len())?;
         let own = rest.split_off(..as_usize(length(&range)))?;
-        let (length, object_bytes) = (small(own.len())?, small(bytes.len())?);
+        let length = small(own.len())?;
+        let object_bytes = small(bytes.len())?;
         Some(Piece { at: range.start, length, crc: crc32c::crc32c(own), object, offset, object_bytes })
     };
     let pieces: Option<Vec<Piece>> = ranges.into_iter().map(piece).collect();

@@ -36,7 +36,9 @@ impl ClusterRows {
             return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
         }
         state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;
-        has_rules.then(|| state.queue.mark_rules());
+        if has_rules {
+            state.queue.mark_rules();
+        }
         if is_deletion {
             self.before_deletion_wall_ms = Some(state.queue.mark_deletion(self.writer.mirror.now().wall_ms));
         }

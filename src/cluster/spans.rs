@@ -42,7 +42,8 @@ impl<T: Clone> Spans<T> {
 
     /// Returns the parts of `range` that no span covers.
     pub(super) fn gaps(&self, range: &Range<u64>) -> Vec<Range<u64>> {
-        let (mut gaps, mut reached) = (Vec::new(), range.start);
+        let mut gaps = Vec::new();
+        let mut reached = range.start;
         for span in self.overlapping(range) {
             gaps.extend((reached < span.range.start).then_some(reached..span.range.start));
             reached = span.range.end;

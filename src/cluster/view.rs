@@ -104,8 +104,10 @@ impl View {
             if purpose == Purpose::Warming {
                 mark(node, &(0..u64::MAX), false);
             }
-            let (mirror, content) = (Arc::clone(mirror), node.content.lock());
-            let (size, truncations) = (content.size.into(), content.truncations);
+            let mirror = Arc::clone(mirror);
+            let content = node.content.lock();
+            let size = content.size.into();
+            let truncations = content.truncations;
             let file = ViewedFile { mirror, purpose, node: Some(Arc::clone(node)), truncations, size };
             (Path::new(dir).join(name), Arc::new(file))
         };
@@ -133,7 +135,8 @@ impl View {
 
     /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
     pub fn freshness(&self) -> Freshness {
-        let (mut compared, reshapes) = (self.compared.lock(), self.mirror.counters.reshapes.load(Ordering::Relaxed));
+        let mut compared = self.compared.lock();
+        let reshapes = self.mirror.counters.reshapes.load(Ordering::Relaxed);
         if compared.1 != reshapes {
             *compared = (self.compare(), reshapes);
         }
@@ -177,7 +180,8 @@ impl Disk for View {
     }
 
     fn create(&self, _: &Path) -> io::Result<Arc<dyn File>> {
-        let (mirror, purpose) = (Arc::clone(&self.mirror), self.purpose);
+        let mirror = Arc::clone(&self.mirror);
+        let purpose = self.purpose;
         purpose.write()?;
         Ok(Arc::new(ViewedFile { mirror, purpose, node: None, truncations: 0, size: AtomicU64::new(0) }))
     }

@@ -58,8 +58,8 @@ impl Warmer {
         let (Some((dir, topic, row)), Some(starts)) = (self.due.last(), &self.starts) else { return Ok(0) };
         let files = self.mirror.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
         let starts = &starts.at(topic.leader_epoch(starts.current()));
-        let (facts, view) =
-            (LogFacts::after_crash(row, starts), Arc::new(View::of(&self.mirror, dir, &files, Purpose::Warming)));
+        let facts = LogFacts::after_crash(row, starts);
+        let view = Arc::new(View::of(&self.mirror, dir, &files, Purpose::Warming));
         // Damage is for the leader to report. It can also be an effect of the view, or of a row that is older than it.
         if let Err(error @ StoreError::Busy(_)) = Log::open(view, Path::new(dir), VIEW_SETTINGS, facts, &mut Unread) {
             return Err(error);
@@ -71,7 +71,8 @@ impl Warmer {
 
     fn plan(&mut self) -> Result<(), StoreError> {
         let dirs: Vec<String> = self.mirror.state.lock().directory.dirs().keys().cloned().collect();
-        let (mut before, mut cold) = (std::mem::take(&mut self.warmed), SortedMap::new());
+        let mut before = std::mem::take(&mut self.warmed);
+        let mut cold = SortedMap::new();
         for dir in dirs {
             let now = self.mirror.state.lock().directory.dirs().get(&dir).map_or(0, coldness);
             match before.remove(&dir) {
@@ -90,7 +91,8 @@ impl Warmer {
             let dir = partition_dir(topic.name.as_str(), row.index);
             cold.contains_key(&dir).then(|| (dir, Arc::clone(topic), row))
         };
-        (self.due, self.starts) = (rows.parts.into_iter().filter_map(log).collect(), Some(starts));
+        self.due = rows.parts.into_iter().filter_map(log).collect();
+        self.starts = Some(starts);
         Ok(())
     }
 }

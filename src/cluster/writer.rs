@@ -216,7 +216,8 @@ impl Drop for OpenName {
 impl Writer {
     /// `chain` ends with this process's confirmed claim.
     pub(super) fn new(mirror: Arc<Mirror>, chain: Chain, claim: i64) -> Arc<Self> {
-        let (setup, at) = (&mirror.setup, chain.confirmed);
+        let setup = &mirror.setup;
+        let at = chain.confirmed;
         let appender = Appender {
             chain,
             format: mirror.format(),
@@ -260,7 +261,8 @@ impl Writer {
     /// `Deposed` or `Broken`, if this process no longer leads or its cache has failed.
     pub fn confirm(&self) -> Result<(), StoreError> {
         let state = self.mirror.state.lock();
-        let (entries, frames) = (state.queue.pushed, state.queue.frames);
+        let entries = state.queue.pushed;
+        let frames = state.queue.frames;
         drop(state);
         let mut appender = self.appender.lock();
         while appender.confirmed.entries < entries || appender.confirmed.frames <= frames {
@@ -319,7 +321,8 @@ impl Writer {
         appender.resyncs += 1;
         match appender.chain.resync(self.mirror.now().mono_ms)? {
             Resync::Continues { .. } if is_in(Bug::FoundFrameConfirmed) => {
-                (appender.confirmed, appender.chain.confirmed) = (appender.formed, appender.chain.end());
+                appender.confirmed = appender.formed;
+                appender.chain.confirmed = appender.chain.end();
             }
             Resync::Continues { resent } => {
                 self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
@@ -335,7 +338,8 @@ impl Writer {
 
     /// A frame's bytes are fixed from here on. After a failure it is empty, so that unconfirmed frames cannot pile up.
     fn form(&self, appender: &mut Appender) -> Row {
-        let (setup, end) = (&self.mirror.setup, appender.chain.end());
+        let setup = &self.mirror.setup;
+        let end = appender.chain.end();
         let mut state = self.mirror.state.lock();
         let queue = &mut state.queue;
         let Taken { entries, begins_with_deletion, ends_at_cut } =
@@ -374,7 +378,8 @@ impl Writer {
     /// false if it should be tried again. The database keeps that checkpoint's lap and the one before.
     pub fn trim(&self, checkpoint: Position) -> Result<bool, Unavailable> {
         let appender = self.appender.lock();
-        let (at, resyncs) = (appender.chain.confirmed, appender.resyncs);
+        let at = appender.chain.confirmed;
+        let resyncs = appender.resyncs;
         drop(appender);
         if at.lap != checkpoint.lap {
             return Ok(true);
@@ -467,7 +472,8 @@ impl Writer {
             self.end_with(Fate::InDoubt, StoreError::Broken(halted_advice(reason)));
         }
         // What is appended during the call may be counted twice, but is never left out.
-        let (counted, measured) = (self.journal_bytes(), control.bounds()?.bytes);
+        let counted = self.journal_bytes();
+        let measured = control.bounds()?.bytes;
         self.journal_bytes.fetch_add(measured.wrapping_sub(counted), Ordering::Relaxed);
         Ok(roster)
     }

@@ -80,7 +80,9 @@ pub(super) fn check_principal(principal: &str) -> Result<(), String> {
 }
 
 fn split(text: &str) -> Result<Vec<Vec<Word>>, String> {
-    let (mut rules, mut words, mut word) = (Vec::new(), Vec::new(), None::<Word>);
+    let mut rules = Vec::new();
+    let mut words = Vec::new();
+    let mut word = None::<Word>;
     let mut is_quoted = false;
     let mut chars = text.chars().chain(['\n']).peekable();
     while let Some(c) = chars.next() {
@@ -131,7 +133,9 @@ fn rule(words: &[Word]) -> Result<Vec<DeclaredAcl>, String> {
     };
     let acl = |operation: &str| {
         let operation = Operation::parse(operation).ok_or_else(|| no_operation(operation, resource_type))?;
-        let (principal, name, host) = (DeclaredAcl::principal(&principal.text), name.to_owned(), host.to_owned());
+        let principal = DeclaredAcl::principal(&principal.text);
+        let name = name.to_owned();
+        let host = host.to_owned();
         Ok(DeclaredAcl(Acl { resource_type, pattern, name, principal, host, operation, permission }))
     };
     operations.text.split(',').map(acl).collect()

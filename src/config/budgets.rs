@@ -48,7 +48,8 @@ pub(super) fn derive(
             available.bytes
         }
         (set, Some(available)) if set > available.bytes => {
-            let (has, source) = (available.bytes, available.source.name());
+            let has = available.bytes;
+            let source = available.source.name();
             notes.push(format!(
                 "{LIMIT_KEY} is {set}, more than this {source} has, {has}: the system may kill the process"
             ));
@@ -63,8 +64,8 @@ pub(super) fn derive(
             values.adjust(key, share, Origin::Share);
         }
     }
-    let (message, request): (i64, i64) =
-        (values.get("topics.max_message_bytes")?, values.get("net.max_request_bytes")?);
+    let message: i64 = values.get("topics.max_message_bytes")?;
+    let request: i64 = values.get("net.max_request_bytes")?;
     if message > request {
         notes.push(format!(
             "topics.max_message_bytes is {message}, but a request may have {request} bytes, because {LIMIT_KEY} is \

@@ -35,8 +35,8 @@ fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
 
 pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
     config.cluster.node_id = 1;
-    let (inline, file) =
-        (values.get::<Option<String>>("cluster.database")?, values.get::<Option<PathBuf>>("cluster.database_file")?);
+    let inline = values.get::<Option<String>>("cluster.database")?;
+    let file = values.get::<Option<PathBuf>>("cluster.database_file")?;
     let cluster = &mut config.cluster;
     cluster.database = match (inline, file) {
         (Some(_), Some(_)) => {

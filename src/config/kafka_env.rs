@@ -143,7 +143,8 @@ fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Resu
 
 /// Like [`take`], but a bad value leaves the setting as it is.
 pub(super) fn take_or_warn(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) {
-    let (accepts, text) = (find(key).map(|setting| setting.accepts), unquoted(variable.value));
+    let accepts = find(key).map(|setting| setting.accepts);
+    let text = unquoted(variable.value);
     let value = match (accepts, text.parse::<i64>(), text.parse::<f64>()) {
         // Kafka takes a fraction for a rate.
         (Some(Accepts::Number { .. }), Err(_), Ok(number)) if number >= 1.0 => format!("{:.0}", number.min(1e18)),

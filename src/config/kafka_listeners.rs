@@ -71,7 +71,8 @@ struct List<'a> {
 /// Converts the variables into `listeners.*` entries.
 pub(super) fn entries(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
     let protocols = Protocols::read(vars)?;
-    let (bound, advertised) = (read(vars, LISTENERS, &protocols)?, read(vars, ADVERTISED, &protocols)?);
+    let bound = read(vars, LISTENERS, &protocols)?;
+    let advertised = read(vars, ADVERTISED, &protocols)?;
     if bound.endpoints.is_empty() && advertised.endpoints.is_empty() {
         return Ok(host_name(vars, "external")?.into_iter().collect());
     }
@@ -81,7 +82,9 @@ pub(super) fn entries(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
     if let Some(lost) =
         advertised.endpoints.iter().find(|other| !list.endpoints.iter().any(|endpoint| endpoint.is(other.name)))
     {
-        let (advertised, listeners, name) = (&advertised.variable, &bound.variable, lost.name);
+        let advertised = &advertised.variable;
+        let listeners = &bound.variable;
+        let name = lost.name;
         return Err(ConfigError(format!("{advertised} names {name}, {listeners} does not: write {name} in both")));
     }
     let mut entries = Vec::new();
@@ -169,7 +172,9 @@ fn check_distinct(list: &List<'_>, from_advertised: bool) -> Result<(), ConfigEr
     let List { variable, endpoints } = list;
     for (i, endpoint) in endpoints.iter().enumerate() {
         for other in endpoints.iter().take(i) {
-            let (first, second, port) = (other.name, endpoint.name, endpoint.port);
+            let first = other.name;
+            let second = endpoint.name;
+            let port = endpoint.port;
             if endpoint.key() == other.key() {
                 return Err(ConfigError(format!(
                     "{variable} names {first} and {second}, which are one name: give each listener a name of its own"
@@ -211,7 +216,8 @@ fn read<'a>(vars: &'a Vars, property: &str, protocols: &Protocols<'_>) -> Result
 fn endpoint(item: &str) -> Option<Endpoint<'_>> {
     let (name, rest) = item.split_once("://")?;
     let (host, port) = rest.rsplit_once(':')?;
-    let (name, host) = (name.trim(), host.trim());
+    let name = name.trim();
+    let host = host.trim();
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     (!name.is_empty()).then_some(Endpoint { name, host, port: port.trim().parse().ok()? })
 }
@@ -268,7 +274,8 @@ impl<'a> Protocols<'a> {
 /// Parses one `NAME:PROTOCOL`. Any other punctuation, such as `;` between two pairs, makes the item ambiguous.
 fn mapped(item: &str) -> Option<(&str, &str)> {
     let (name, protocol) = item.split_once(':')?;
-    let (name, protocol) = (name.trim(), protocol.trim());
+    let name = name.trim();
+    let protocol = protocol.trim();
     let fits = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     (fits(name) && fits(protocol)).then_some((name, protocol))
 }

@@ -137,7 +137,8 @@ impl Config {
     pub fn properties(&self) -> Vec<Property> {
         let builtin = Self::builtin();
         let one = |(name, key): (&'static str, &'static str)| {
-            let (value, before) = (text(&self.property(name)?), text(&builtin.property(name)?));
+            let value = text(&self.property(name)?);
+            let before = text(&builtin.property(name)?);
             // A default that was lowered to fit the available memory still counts as a default.
             let is_lower = matches!((value.parse::<i64>(), before.parse::<i64>()), (Ok(now), Ok(then)) if now < then);
             let lowered = is_lower && budgets::is_derived(key);

@@ -73,7 +73,8 @@ impl RequestedSecurity {
     /// Returns an error text if a property is unsupported and ignoring it would change who has access. The text never
     /// quotes the value, which may contain secrets.
     fn objection(&self, property: &str, value: &str) -> Option<&'static str> {
-        let (is, tls) = (|ending: &str| property.ends_with(ending), self.has_tls(None));
+        let is = |ending: &str| property.ends_with(ending);
+        let tls = self.has_tls(None);
         let is_class =
             is("principal.builder.class") || is("server.callback.handler.class") || is("ssl.engine.factory.class");
         if is("authorizer.class.name") && !AUTHORIZERS.contains(&value) {

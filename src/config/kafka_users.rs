@@ -70,7 +70,8 @@ pub(super) fn add(scoped: &mut Scoped<'_>, listeners: &[&str], sources: &mut Sou
 /// Returns the options `user_NAME` by section.
 fn of_jaas(text: &str) -> SortedMap<String, Users> {
     let escape = Regex::new(r"\\(.)").expect("the pattern is valid");
-    let (mut section, mut sections) = ("", SortedMap::<String, Users>::new());
+    let mut section = "";
+    let mut sections = SortedMap::<String, Users>::new();
     for token in Regex::new(JAAS_TOKEN).expect("the pattern is valid").captures_iter(text) {
         let part = |at| token.get(at).map(|found| found.as_str());
         section = part(1).unwrap_or(section);
@@ -86,9 +87,11 @@ fn of_jaas(text: &str) -> SortedMap<String, Users> {
 fn of_bitnami(names: Variable<'_>, passwords: Option<Variable<'_>>) -> Result<Users, ConfigError> {
     let list =
         |it: Variable<'_>| unquoted(it.value).split([',', ';']).map(|item| item.trim().to_owned()).collect::<Vec<_>>();
-    let (users, passwords) = (list(names), passwords.map(list).unwrap_or_default());
+    let users = list(names);
+    let passwords = passwords.map(list).unwrap_or_default();
     if users.len() != passwords.len() {
-        let (name, count) = (names.name, users.len());
+        let name = names.name;
+        let count = users.len();
         return Err(ConfigError(format!("{name} has {count} users: give as many passwords in KAFKA_CLIENT_PASSWORDS")));
     }
     Ok(users.into_iter().zip(passwords).collect())

@@ -130,7 +130,9 @@ impl Config {
             let mut config = Config::from_values(&values).expect("every default fits its field");
             config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 9092);
             let Cluster { node_id, bind, advertised, .. } = &mut config.cluster;
-            (*node_id, *bind, advertised.host) = (1, HostPort::new("127.0.0.1", 0), "127.0.0.1".to_owned());
+            *node_id = 1;
+            *bind = HostPort::new("127.0.0.1", 0);
+            advertised.host = "127.0.0.1".to_owned();
             config
         });
         BUILTIN.clone()

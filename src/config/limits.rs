@@ -26,7 +26,8 @@ impl Net {
 /// combination, so the lower limit is reduced instead.
 pub(super) fn reconcile(values: &mut Values, notes: &mut Vec<String>) -> Result<(), ConfigError> {
     for (upper, lower, margin) in PAIRS {
-        let (high, low): (i64, i64) = (values.get(upper)?, values.get(lower)?);
+        let high: i64 = values.get(upper)?;
+        let low: i64 = values.get(lower)?;
         if high >= low {
             continue;
         }

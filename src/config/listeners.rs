@@ -164,7 +164,8 @@ pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<List
             None => automatic,
         };
         let listener = open.open(name);
-        (listener.bind, listener.advertised) = (bind, advertised);
+        listener.bind = bind;
+        listener.advertised = advertised;
     }
     Ok(open)
 }

@@ -43,7 +43,8 @@ fn machine(meminfo: &str) -> Option<i64> {
 
 /// Returns the smallest limit of the process's cgroup and its visible ancestors.
 fn container(files: Files<'_>) -> Option<i64> {
-    let (groups, mounts) = (files("/proc/self/cgroup")?, files("/proc/self/mountinfo")?);
+    let groups = files("/proc/self/cgroup")?;
+    let mounts = files("/proc/self/mountinfo")?;
     let found = Hierarchy::ALL.iter().filter_map(|hierarchy| {
         let path = groups.lines().find_map(|line| hierarchy.path(line))?;
         let (root, mounted_at) = mounts.lines().find_map(|line| hierarchy.mount(line))?;

@@ -38,12 +38,14 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<Option<Sc
 pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {
     let Some(url) = values.get::<Option<String>>("console.schema_registry")? else { return Ok(None) };
     let file = |key| Ok::<_, ConfigError>(values.get::<Option<PathBuf>>(key)?.map(|path| environment.dir.join(path)));
-    let (inline, key) = ("console.schema_registry_password", "console.schema_registry_password_file");
+    let inline = "console.schema_registry_password";
+    let key = "console.schema_registry_password_file";
     let password = match (values.get::<Option<String>>(inline)?, file(key)?) {
         (Some(_), Some(_)) => return Err(ConfigError(format!("{inline} and {key} are both set: keep one of them"))),
         (None, Some(path)) => Some(Secret::from_file(&path).map_err(|why| ConfigError(format!("{key}: {why}")))?),
         (text, None) => text.map(Secret::new),
     };
-    let (user, ca_file) = (values.get("console.schema_registry_user")?, file("console.schema_registry_ca_file")?);
+    let user = values.get("console.schema_registry_user")?;
+    let ca_file = file("console.schema_registry_ca_file")?;
     Ok(Some(SchemaRegistry { url, user, password, ca_file }))
 }

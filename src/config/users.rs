@@ -36,7 +36,8 @@ pub(super) fn load(
     environment: &Environment,
     notes: &mut Vec<String>,
 ) -> Result<Vec<DeclaredUser>, String> {
-    let (mut written, dir) = (read(value)?, &environment.dir);
+    let mut written = read(value)?;
+    let dir = &environment.dir;
     if let Some(file) = file {
         written.extend(from_path(dir, file).map_err(|why| format!("users_file = {}: {why}", file.display()))?);
     }

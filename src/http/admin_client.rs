@@ -116,10 +116,12 @@ pub fn call_admin(
     if response.version() != Version::HTTP_11 {
         return Err(port.wrong_service());
     }
-    let (status, body) = (response.status().as_u16(), String::from_utf8_lossy(response.body()).into_owned());
+    let status = response.status().as_u16();
+    let body = String::from_utf8_lossy(response.body()).into_owned();
     if status == 401 {
         let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
-        let (address, why) = (&port.address, why.trim_end().trim_end_matches('.'));
+        let address = &port.address;
+        let why = why.trim_end().trim_end_matches('.');
         return Err(AdminError::Refused(format!("{address}: {why}; give --token-file, or --user and --password-file")));
     }
     Ok(AdminResponse { status, body })
@@ -179,7 +181,8 @@ impl AdminPort {
     }
 
     fn explain(&self, error: &(dyn Error + 'static), timeout: Duration) -> AdminError {
-        let (address, seconds) = (&self.address, timeout.as_secs());
+        let address = &self.address;
+        let seconds = timeout.as_secs();
         let mut causes = std::iter::successors(Some(error), |&error| error.source());
         match causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
             Some(cause) if cause.kind() == io::ErrorKind::TimedOut => AdminError::Unreachable(format!(

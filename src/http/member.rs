@@ -46,7 +46,9 @@ fn is_own_path(port: HttpPort, request: &Request<Incoming>) -> bool {
 
 fn refusal(port: HttpPort, error: ApiError) -> AnyResponse {
     let mut response = error.response();
-    (port == HttpPort::Console).then(|| guard::protect(response.headers_mut()));
+    if port == HttpPort::Console {
+        guard::protect(response.headers_mut());
+    }
     boxed(response)
 }
 
@@ -83,7 +85,8 @@ impl MemberPorts {
     /// Serves the requests that followers forward to this broker.
     pub fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
         Box::new(move |stream, HttpClient { port, address, certificate }| {
-            let (ports, remote) = (Arc::clone(&self), Remote { address, certificate });
+            let ports = Arc::clone(&self);
+            let remote = Remote { address, certificate };
             let route = move |request| Arc::clone(&ports).route(port, request, remote.clone());
             Box::pin(connections::connection(Box::new(stream), route, stop.clone()))
         })
@@ -183,8 +186,8 @@ impl MemberPorts {
         request: Request<Incoming>,
     ) -> hyper::Result<Response<Incoming>> {
         debug_assert!(matches!(lead, Lead::Other(_)), "a tunnel leads to another broker");
-        let ((mut sender, connection), dialer) =
-            (http1::handshake(TokioIo::new(stream)).await?, Arc::clone(&self.dialer));
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        let dialer = Arc::clone(&self.dialer);
         #[expect(clippy::disallowed_methods, reason = "it carries the response's body after this call")]
         tokio::spawn(async move {
             tokio::select! {

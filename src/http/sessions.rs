@@ -53,7 +53,8 @@ impl Sessions {
         {
             all.remove(&key);
         }
-        let (secret, began_ms) = (BASE64_URL_SAFE_NO_PAD.encode(random::<32>()), broker.clock().now().mono_ms);
+        let secret = BASE64_URL_SAFE_NO_PAD.encode(random::<32>());
+        let began_ms = broker.clock().now().mono_ms;
         let credentials = checked.credentials(user).map(|(_, credential)| credential.clone()).collect();
         let session = Session { user: user.to_owned(), credentials, began_ms, used_ms: began_ms.into() };
         all.insert(sha256(secret.as_bytes()), Arc::new(session));

@@ -239,7 +239,8 @@ impl Filter {
         let mut filter =
             Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: DEFAULT_LIMIT };
         for parameter in parameters {
-            let (name, value) = (parameter.name, parameter.value()?);
+            let name = parameter.name;
+            let value = parameter.value()?;
             let number = || value.parse::<i64>().map_err(|_| format!("{name}={value} is not a number"));
             match name {
                 "state" => filter.states.push(state(&value)?),

@@ -53,7 +53,8 @@ impl Metrics {
 
     /// Replaces the damaged partitions. Fails only on a wrong label count, which would be a bug in this file.
     pub fn set_damaged_partitions(&self, damaged: &[(TopicName, i32)]) -> Result<(), Error> {
-        let (family, mut shown) = (&self.damage.partitions, self.damage.shown.lock());
+        let family = &self.damage.partitions;
+        let mut shown = self.damage.shown.lock();
         let labels = |(topic, index): &(TopicName, i32)| [topic.as_str().to_owned(), index.to_string()];
         let now: Vec<_> = damaged.iter().take(CAP).map(labels).collect();
         // A series that stays is never removed, so that a concurrent scrape cannot miss it.

@@ -169,7 +169,9 @@ impl<L: PartialEq> Counters<L> {
     }
 
     pub(super) fn add(&self, label: L, count: u64) {
-        self.find(&label).into_iter().for_each(|series| series.inc_by(count));
+        if let Some(series) = self.find(&label) {
+            series.inc_by(count);
+        }
     }
 }
 

@@ -39,7 +39,9 @@ impl Schemas {
     pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
-        let (mut defined, mut fields, mut copies) = (Defined::default(), Vec::new(), 0);
+        let mut defined = Defined::default();
+        let mut fields = Vec::new();
+        let mut copies = 0;
         for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
             let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
             reduce(&mut json, 0, parts, &mut copies)?;
@@ -87,7 +89,9 @@ impl Defined {
     fn name_repeats(&mut self, json: &mut Json, outer_namespace: &str) -> Result<u64, String> {
         let Some(name) = defined_name(json, outer_namespace) else { return self.shape(json, outer_namespace) };
         let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
-        json.as_object_mut().into_iter().for_each(|keys| drop(keys.remove("name")));
+        if let Some(keys) = json.as_object_mut() {
+            drop(keys.remove("name"));
+        }
         let shape = self.shape(json, namespace)?;
         match (self.types.insert(name.clone(), shape), json) {
             (Some(first), _) if first != shape => return Err(format!("it has two different definitions of {name}")),

@@ -35,7 +35,8 @@ fn text(bytes: Option<&[u8]>, framed: Option<&Framed>) -> String {
 /// Puts an apostrophe before a sign with which a cell could begin. A spreadsheet that expects semicolons or tabs ignores
 /// these quotes, so a cell may also begin after one of those, and after a line break.
 pub(super) fn quoted(text: &str) -> String {
-    let (mut cell, mut may_begin) = (String::from('"'), true);
+    let mut cell = String::from('"');
+    let mut may_begin = true;
     for next in text.chars() {
         if may_begin && FORMULA_SIGNS.contains(&next) {
             cell.push('\'');

@@ -81,7 +81,8 @@ impl Writer {
 
 /// Unlike a `Timestamp`, this reaches 9999-12-31, which often stands for "never".
 pub(super) fn utc(unix_ns: i128) -> Option<jiff::civil::DateTime> {
-    let (seconds, nanos) = (i64::try_from(unix_ns / 1_000_000_000).ok()?, i32::try_from(unix_ns % 1_000_000_000).ok()?);
+    let seconds = i64::try_from(unix_ns / 1_000_000_000).ok()?;
+    let nanos = i32::try_from(unix_ns % 1_000_000_000).ok()?;
     jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0).checked_add(jiff::SignedDuration::new(seconds, nanos)).ok()
 }
 

@@ -103,7 +103,8 @@ fn read_descriptor(descriptor: &[u8]) -> Result<FileDescriptorProto, String> {
 
 /// Returns how deep the messages of a file's descriptor are nested, as far as it can be read.
 fn message_nesting(descriptor: &[u8]) -> usize {
-    let (mut open, mut deepest) = (vec![descriptor], 0);
+    let mut open = vec![descriptor];
+    let mut deepest = 0;
     while let Some(mut rest) = open.pop().filter(|_| deepest <= MAX_DEPTH) {
         let Some((number, content)) = next_field(&mut rest) else { continue };
         let holds_message = number == if open.is_empty() { MESSAGE_OF_FILE } else { MESSAGE_OF_MESSAGE };
@@ -131,7 +132,8 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
 
 /// Returns the deepest level of braces outside strings and comments.
 fn nesting(mut rest: &str) -> usize {
-    let (mut depth, mut deepest) = (0_usize, 0);
+    let mut depth = 0_usize;
+    let mut deepest = 0;
     while let Some(first) = rest.chars().next() {
         let mut after = rest.get(first.len_utf8()..).unwrap_or_default();
         match first {
@@ -153,7 +155,8 @@ fn nesting(mut rest: &str) -> usize {
             }
             _ => {}
         }
-        (rest, deepest) = (after, deepest.max(depth));
+        rest = after;
+        deepest = deepest.max(depth);
     }
     deepest
 }

@@ -120,7 +120,8 @@ impl Registry {
 
     /// Starts a lookup if one is due. A schema that has expired serves until it is replaced.
     fn cached_or_ask(&self, id: i32) -> Option<Found> {
-        let (now, mut answer) = (Instant::now(), None);
+        let now = Instant::now();
+        let mut answer = None;
         self.shared.cache.send_if_modified(|cache| {
             let known = cache.known.get(&id);
             let is_resting = cache.outage.as_ref().is_some_and(|(_, at)| now < *at + KEEP_FAILURE);
@@ -184,7 +185,9 @@ impl Shared {
 
     /// Returns each schema once, after those that it refers to.
     async fn references(&self, direct: Vec<Reference>, room: &mut usize) -> Result<Vec<Source>, Failure> {
-        let (mut seen, mut sources, mut path) = (SortedSet::new(), Vec::new(), vec![(None, direct.into_iter())]);
+        let mut seen = SortedSet::new();
+        let mut sources = Vec::new();
+        let mut path = vec![(None, direct.into_iter())];
         while let Some((_, wanted)) = path.last_mut() {
             let Some(Reference { name, subject, version }) = wanted.next() else {
                 sources.extend(path.pop().and_then(|(source, _)| source));

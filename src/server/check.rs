@@ -31,7 +31,8 @@ pub fn check(config: &Config) -> Result<(), StartError> {
 /// Refuses a directory that holds something else than this broker's data.
 pub(super) fn data_dir(config: &Config) -> Result<(), StartError> {
     if let Some(file) = config.data_dir.ancestors().find(|path| path.exists() && !path.is_dir()) {
-        let (dir, file) = (config.data_dir.display(), file.display());
+        let dir = config.data_dir.display();
+        let file = file.display();
         return Err(StartError(format!("data_dir = {dir} cannot be used: {file} is not a directory")));
     }
     kafka_volume::refuse(&config.data_dir)?;

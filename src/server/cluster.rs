@@ -65,7 +65,8 @@ impl BackEnds {
             empty_cache(dir).map_err(|error| format!("the cache in {} cannot be emptied: {error}", dir.display()))?;
         let unusable = |error| format!("the cache in {} cannot be used: {error}", dir.display());
         let cache = OsDisk::new(&cache_root).map_err(unusable)?;
-        let (limits, random) = (limits(config, cache.free_bytes().map_err(unusable)?)?, uuid::Uuid::new_v4());
+        let limits = limits(config, cache.free_bytes().map_err(unusable)?)?;
+        let random = uuid::Uuid::new_v4();
         Ok(Setup {
             connect: self.connect,
             objects: self.objects,
@@ -123,7 +124,8 @@ fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
 
 /// A directory belongs to one mode. Starting in the other would look to clients as if all records were lost.
 pub(super) fn refuse_other_mode(config: &Config) -> Result<(), StartError> {
-    let (dir, has) = (config.data_dir.display(), |path: &Path| config.data_dir.join(path).exists());
+    let dir = config.data_dir.display();
+    let has = |path: &Path| config.data_dir.join(path).exists();
     match config.cluster.is_enabled {
         true if has(Path::new(META)) => Err(StartError(format!(
             "data_dir = {dir} holds the data of a single node, which cluster mode does not read: choose an empty directory, \

@@ -33,7 +33,8 @@ impl ServedDir {
         // An emptied directory no longer shows what it held.
         let is_emptied = disk.exists(Path::new("meta.db")).is_ok_and(|exists| !exists);
         let logs = if is_moved && !is_emptied { TreeDigest::of(disk).map(|tree| tree.logs) } else { None };
-        let (cluster_id, identity) = (self.cluster_id.clone(), self.identity.clone());
+        let cluster_id = self.cluster_id.clone();
+        let identity = self.identity.clone();
         DirFingerprint { cluster_id, identity, went_away: is_moved || is_emptied, logs, left_ms: now.wall_ms }
     }
 }
@@ -110,7 +111,8 @@ impl TreeDigest {
     }
 
     fn add(&mut self, disk: &dyn Disk, path: &Path, is_log: bool) {
-        let (size, modified_ms) = (disk.size(path).unwrap_or(0), disk.modified_ms(path).unwrap_or(0));
+        let size = disk.size(path).unwrap_or(0);
+        let modified_ms = disk.modified_ms(path).unwrap_or(0);
         let name = path.as_os_str().as_encoded_bytes();
         for part in [name, &[0], &size.to_be_bytes(), &modified_ms.to_be_bytes()] {
             self.state = crc32c::crc32c_append(self.state, part);

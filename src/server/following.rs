@@ -70,7 +70,9 @@ fn predecessor(data_dir: &Path) -> Option<i64> {
 fn free_node_id(mut follower: Follower, setup: &Setup, predecessor: Option<i64>) -> Follower {
     let note = setup.cache.create(&Path::new(CHUNKS).join(WRITER));
     drop(note.and_then(|file| file.write_at(&[IoSlice::new(&setup.writer.to_be_bytes())], 0)));
-    predecessor.into_iter().for_each(|writer| drop(follower.withdraw(writer)));
+    if let Some(writer) = predecessor {
+        drop(follower.withdraw(writer));
+    }
     follower
 }
 
@@ -78,10 +80,12 @@ impl Member {
     /// Tries until the database and the bucket let this broker in.
     pub(super) fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
         let Self { config, clock, metrics, membership, .. } = self;
-        let (connect, objects) = (metered_journal(connect, metrics, clock), metered_objects(objects, metrics, clock));
+        let connect = metered_journal(connect, metrics, clock);
+        let objects = metered_objects(objects, metrics, clock);
         let predecessor = predecessor(&config.data_dir);
         let setup = BackEnds { connect, objects }.setup(config, &config.data_dir, clock).map_err(StartError)?;
-        let (timing, contact) = (Arc::clone(membership.timing()), Some(self.contact.clone()));
+        let timing = Arc::clone(membership.timing());
+        let contact = Some(self.contact.clone());
         let setup = Setup { timing, contact, has_download_threads: true, ..setup };
         while !self.is_leaving.load(Ordering::Relaxed) {
             let (why, is_halted) = match Follower::join(&setup) {
@@ -103,8 +107,8 @@ impl Member {
             let mirror = Arc::clone(mirror);
             thread("downloads", move || mirror.run_downloads())?;
         }
-        let (mut warming, (stop, stopped)) =
-            (Warming::new(Arc::clone(mirror), Arc::clone(&self.membership)), channel());
+        let mut warming = Warming::new(Arc::clone(mirror), Arc::clone(&self.membership));
+        let (stop, stopped) = channel();
         thread("warming", move || run_until_stopped(&mut || Ok(warming.step()), &stopped).unwrap_or_default())?;
         let probe = BucketProbe::new(Arc::clone(mirror), Arc::clone(&self.membership));
         let (stop_probe, stopped) = channel();

@@ -140,7 +140,8 @@ impl Leader {
         self.router.get_or_init(|| Arc::downgrade(router));
         self.start_uploads(&router.partitions)?;
         // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
-        let (watched, mut verified) = (Arc::downgrade(router), 0);
+        let watched = Arc::downgrade(router);
+        let mut verified = 0;
         self.repeat("damage", move |leadership| {
             let damaged = watched.upgrade().map_or(0, |router| router.partitions.damages().count());
             match (damaged > verified).then(|| leadership.writer.mirror().verify_cache()) {
@@ -150,7 +151,9 @@ impl Leader {
             }
             Ok(DAMAGE_MS)
         })?;
-        let (metrics, mut turns, mut stalled) = (Arc::clone(&self.metrics), 0, 0);
+        let metrics = Arc::clone(&self.metrics);
+        let mut turns = 0;
+        let mut stalled = 0;
         self.repeat("stalls", move |_| {
             stalled = if std::mem::replace(&mut turns, metrics.coordinator_turns()) == turns { stalled + 1 } else { 0 };
             if stalled >= STALLED_CHECKS {
@@ -186,12 +189,16 @@ impl Leader {
         name: &str,
         mut step: impl FnMut(&Leadership) -> Result<u64, StoreError> + Send + 'static,
     ) -> Result<(), StartError> {
-        let (leadership, router, (stop, stopped)) = (Arc::clone(&self.leadership), Arc::clone(&self.router), channel());
+        let leadership = Arc::clone(&self.leadership);
+        let router = Arc::clone(&self.router);
+        let (stop, stopped) = channel();
         self.stops.push(stop);
         let run = move || {
             let Err(error) = run_until_stopped(&mut || step(&leadership), &stopped) else { return };
             leadership.writer.end_after(&error);
-            router.get().and_then(Weak::upgrade).into_iter().for_each(|router| router.broken(&error));
+            if let Some(router) = router.get().and_then(Weak::upgrade) {
+                router.broken(&error);
+            }
         };
         thread(name, run).map(drop)
     }

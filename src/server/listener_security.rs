@@ -34,10 +34,12 @@ impl Keys {
             }
             None => Ok(None),
         };
-        let (mut listeners, general) = (Vec::new(), open(config.sasl.oauth.as_ref()).await?);
+        let mut listeners = Vec::new();
+        let general = open(config.sasl.oauth.as_ref()).await?;
         for (name, listener) in config.listeners.iter() {
             let tls = listener.tls.clone().map(|files| Acceptor::open(name.as_str(), files));
-            let (tls, own) = (tls.transpose().map_err(StartError)?, open(listener.oauth.as_ref()).await?);
+            let tls = tls.transpose().map_err(StartError)?;
+            let own = open(listener.oauth.as_ref()).await?;
             let tokens = own.or(general.clone()).filter(|_| listener.mechanisms.contains(&Mechanism::OAuthBearer));
             listeners.push(OfListener { listener: listener.clone(), tls, tokens });
         }

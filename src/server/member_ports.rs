@@ -89,9 +89,10 @@ impl ClusterPorts {
         (keys, http_tls): (Keys, HttpTls),
         is_leaving: Arc<std::sync::atomic::AtomicBool>,
     ) -> Result<Self, StartError> {
-        let (Shared { metrics, connected, rounds }, (sockets, admin_port)) = (shared, sockets.listen_on_admin()?);
-        let (mut serving, tunnels) =
-            (Serving::new(sockets.addresses()?, &admin_port)?, sockets::listen_for_tunnels(config)?);
+        let Shared { metrics, connected, rounds } = shared;
+        let (sockets, admin_port) = sockets.listen_on_admin()?;
+        let mut serving = Serving::new(sockets.addresses()?, &admin_port)?;
+        let tunnels = sockets::listen_for_tunnels(config)?;
         let key =
             MemberKey::generate().map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
         let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
@@ -113,17 +114,20 @@ impl ClusterPorts {
             membership: Some(Arc::clone(&membership)),
         };
         let network = Network::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
-        let (why, member, rules) =
-            (Arc::clone(&membership.status), Some((Arc::clone(&membership), keys.status())), Arc::clone(&membership));
+        let why = Arc::clone(&membership.status);
+        let member = Some((Arc::clone(&membership), keys.status()));
+        let rules = Arc::clone(&membership);
         let gate = Gate::with_users(config, http_tls.admin.clone(), move || Some(Arc::clone(&rules.rules()?.access)));
         let port = admin::Port { state: State::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
         let http = MemberPorts::new(Arc::clone(config), Arc::clone(&dialer), port);
         http_tls.report_to(metrics);
         serving.spawn(|stopping| Arc::clone(&http).serve_admin(admin_port, stopping));
         serving.spawn(|stopping| keep(following.clone(), Arc::clone(&dialer), stopping));
-        let (config, clock, metrics) = (Arc::clone(config), clock.clone(), Arc::clone(metrics));
-        let (member, closed) =
-            (Member { config, clock, metrics, membership, contact, is_leaving }, Some((sockets, keys)));
+        let config = Arc::clone(config);
+        let clock = clock.clone();
+        let metrics = Arc::clone(metrics);
+        let member = Member { config, clock, metrics, membership, contact, is_leaving };
+        let closed = Some((sockets, keys));
         Ok(Self {
             member,
             serving,
@@ -160,13 +164,16 @@ impl ClusterPorts {
 
     fn open(&mut self) -> Result<(), StartError> {
         let Some((sockets, keys)) = self.closed.take() else { return Ok(()) };
-        let (Member { config, metrics, membership, .. }, ports) = (&self.member, sockets.listen()?);
-        let (membership, broker) = (Arc::clone(membership), Arc::clone(&self.broker));
+        let Member { config, metrics, membership, .. } = &self.member;
+        let ports = sockets.listen()?;
+        let membership = Arc::clone(membership);
+        let broker = Arc::clone(&self.broker);
         let as_follower = move || membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default();
         let access = move || -> Arc<Access> { broker.get().map_or_else(&as_follower, |broker| broker.access()) };
         self.serving.serve_listeners(ports.listeners, keys.into_security(config, metrics, access), &self.network);
         if let Some((listener, at)) = ports.console {
-            let (http, tls) = (Arc::clone(&self.http), self.http_tls.console.clone());
+            let http = Arc::clone(&self.http);
+            let tls = self.http_tls.console.clone();
             self.serving.spawn(|stopping| http.serve_console(listener, tls, stopping));
             self.serving.console = Some(at);
         }

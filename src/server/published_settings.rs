@@ -13,7 +13,8 @@ pub(super) fn of(config: &Config) -> Settings {
         (true, true) => Strictness::AllowsUnlisted,
         (true, false) => Strictness::Strict,
     };
-    let (mut values, mut logins) = (general_values(config), Vec::new());
+    let mut values = general_values(config);
+    let mut logins = Vec::new();
     for (name, listener) in config.listeners.iter() {
         let own = logins_of(name.as_str(), listener, config);
         values.insert(format!("listeners.{}", name.as_str()), listener_text(listener, &own));

@@ -88,14 +88,18 @@ pub(super) fn open_data_dir(
         .inspect_err(|error| this_boot::forget_after(&*disk, error))?;
     restart::record_data_dir(&boot.cluster_id, &disk);
     log_opened(&boot, config);
-    let (rows, flush_rows) = (RowStore::Local(Box::new(meta)), Arc::new(move || wal.sync()));
+    let rows = RowStore::Local(Box::new(meta));
+    let flush_rows = Arc::new(move || wal.sync());
     Ok(DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes: RECOVERY_POINT_BYTES })
 }
 
 /// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
 fn log_opened(boot: &Boot, config: &Config) {
-    let (clean, incarnation, durability) = (boot.clean, boot.starts.current(), config.durability);
-    let (cluster_id, path) = (&boot.cluster_id, config.data_dir.display());
+    let clean = boot.clean;
+    let incarnation = boot.starts.current();
+    let durability = config.durability;
+    let cluster_id = &boot.cluster_id;
+    let path = config.data_dir.display();
     if boot.found == DirContents::Empty {
         let hint = "if there should be data, check that its volume is mounted";
         tracing::info!(%path, %cluster_id, "starting with an empty data directory; {hint}");
@@ -229,7 +233,9 @@ fn remove_deleted_topics(disk: &dyn Disk, catalog: &Catalog, starts: &Incarnatio
 /// Maps the directory of every partition to its topic.
 fn dirs(catalog: &Catalog) -> SortedMap<String, TopicId> {
     let of = |topic: &Arc<Topic>| {
-        let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
+        let name = topic.name.clone();
+        let id = topic.id;
+        let count = topic.partition_count();
         (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
     };
     catalog.iter().flat_map(of).collect()

@@ -60,7 +60,8 @@ async fn next((terminate, interrupt): &mut (Signal, Signal)) {
 async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Output = ()>) -> Result<(), StartError> {
     let reported = config.clone();
     let progress = Arc::new(Progress::default());
-    let (mut stop, mut starting) = (pin!(stop), pin!(start_in_background(config, dependencies, Arc::clone(&progress))));
+    let mut stop = pin!(stop);
+    let mut starting = pin!(start_in_background(config, dependencies, Arc::clone(&progress)));
     let started = tokio::select! {
         biased;
         started = starting.as_mut() => started?,

@@ -53,7 +53,9 @@ impl Serving {
         (ops, handlers): (&Arc<Ops>, Arc<dyn Service>),
         Shared { metrics, connected, .. }: Shared,
     ) -> Result<Self, StartError> {
-        let (mut serving, config, broker) = (Self::new(listening, &admin)?, &ops.config, Arc::clone(&ops.broker));
+        let mut serving = Self::new(listening, &admin)?;
+        let config = &ops.config;
+        let broker = Arc::clone(&ops.broker);
         let security = keys.into_security(config, &metrics, move || broker.access());
         let wrong_listener = WrongListener::new(config, &ops.bound);
         let observer = ConnectionObserver { metrics, connected, wrong_listener, membership: None };

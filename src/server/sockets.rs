@@ -179,6 +179,7 @@ fn listener_at(wanted: SocketAddr) -> Option<Process> {
 
 /// Whether two sockets cannot listen at these addresses at the same time.
 fn collide(one: SocketAddr, other: SocketAddr) -> bool {
-    let (one_ip, other_ip) = (one.ip().to_canonical(), other.ip().to_canonical());
+    let one_ip = one.ip().to_canonical();
+    let other_ip = other.ip().to_canonical();
     one.port() == other.port() && (one_ip == other_ip || one_ip.is_unspecified() || other_ip.is_unspecified())
 }

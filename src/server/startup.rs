@@ -48,7 +48,6 @@ use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
-use oncelog_store::meta::CoordinatorStore;
 use oncelog_store::names::UNUSED;
 use oncelog_store::os_disk::OsDisk;
 use oncelog_wire::Api;
@@ -181,7 +180,8 @@ fn accept(
     let advertised = advertised.map(|(name, address)| (name, address.host, address.port)).collect();
     let ctx = Ctx { broker: Arc::clone(&ops.broker), config: Arc::clone(&ops.config), advertised };
     let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
-    let (ops, handlers) = (Arc::new(ops), Arc::new(handlers));
+    let ops = Arc::new(ops);
+    let handlers = Arc::new(handlers);
     let mut serving = match waiting {
         Waiting::Member(ports, leadership) => ports.lead(&ops, handlers, leadership)?,
         Waiting::Single(parts) => {
@@ -250,8 +250,10 @@ fn start_owners(
     on_broken: OnBroken,
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
-    let (connected, defaults) = (events.connected(), sources.defaults.clone());
-    let (faults, disk) = (faults(config, events.metrics()), Arc::clone(&sources.disk));
+    let connected = events.connected();
+    let defaults = sources.defaults.clone();
+    let faults = faults(config, events.metrics());
+    let disk = Arc::clone(&sources.disk);
     // Partitions that are created from now on have nothing to recover.
     let sources = PartitionSources { clean: true, ..sources };
     let router_parts = RouterParts {
@@ -267,7 +269,8 @@ fn start_owners(
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
     threads.spawn_sleepers(config, &clock, disk)?;
     threads.spawn_space_monitor(space, &clock)?;
-    let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
+    let cluster_id = boot.cluster_id;
+    let incarnation = boot.starts.current();
     let identity = Identity { cluster_id, node_id: config.cluster.node_id, incarnation };
     let broker = Broker::new(router, leadership, clock, identity, defaults, config);
     Ok((threads, broker.with_faults(faults).with_connected(connected)))

@@ -138,10 +138,12 @@ fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Write
 fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn Disk>>) -> Result<DataDir, StartError> {
     let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
     let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
-    let ((store, rows, starts), cluster_id) = (ClusterRows::open(writer)?, writer.mirror().cluster_id().to_owned());
+    let (store, rows, starts) = ClusterRows::open(writer)?;
+    let cluster_id = writer.mirror().cluster_id().to_owned();
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
     let recovery_point_bytes = recovery_point_bytes_within(writer.mirror().limits().cache_bytes);
-    let (rows, writer) = (RowStore::Cluster(store, Box::new(rows)), Arc::clone(writer));
+    let rows = RowStore::Cluster(store, Box::new(rows));
+    let writer = Arc::clone(writer);
     // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
     let measured = Arc::clone(&space);
     let flush_rows = Arc::new(move || {

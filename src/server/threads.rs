@@ -47,9 +47,11 @@ impl Threads {
         clock: &Clock,
         router: &Arc<Router>,
     ) -> Result<Self, StartError> {
-        let (rounds, store) = (spawn_rounds(router, clock)?, Arc::new(Mutex::new(None)));
+        let rounds = spawn_rounds(router, clock)?;
+        let store = Arc::new(Mutex::new(None));
         let coordinator = {
-            let (router, store) = (Arc::clone(router), Arc::clone(&store));
+            let router = Arc::clone(router);
+            let store = Arc::clone(&store);
             thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
         };
         let spawn = |name, run: fn(&Router, &Clock) -> Result<(), StoreError>| {
@@ -71,11 +73,14 @@ impl Threads {
         let pools = [run_pool("files", Pool::Files, FILE_THREADS)?, run_pool("partitions", Pool::Turns, threads)?];
         let (sweeps, messages) = channel();
         let sweeper = {
-            let (clock, router, levels) = (clock.clone(), Arc::clone(router), config.broker_levels());
+            let clock = clock.clone();
+            let router = Arc::clone(router);
+            let levels = config.broker_levels();
             let interval_ms = config.topics.retention_check_interval_ms;
             thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
         };
-        let (waker, woken) = (Arc::downgrade(router), sweeps.clone());
+        let waker = Arc::downgrade(router);
+        let woken = sweeps.clone();
         clock.subscribe(Box::new(move || {
             if let Some(router) = waker.upgrade() {
                 router.to_coordinator(CoordinatorMessage::Wake);
@@ -83,7 +88,8 @@ impl Threads {
             // The send fails only after shutdown.
             drop(woken.send(SweepMessage::Wake));
         }));
-        let (router, sleepers) = (Arc::clone(router), Vec::new());
+        let router = Arc::clone(router);
+        let sleepers = Vec::new();
         Ok(Self { router, rounds, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
     }
 
@@ -101,7 +107,8 @@ impl Threads {
             clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
             (sender, Sleeper::new(clock.clone(), messages))
         };
-        let ((sender, waits), began_mono_ms) = (sleeper(), clock.now().mono_ms);
+        let (sender, waits) = sleeper();
+        let began_mono_ms = clock.now().mono_ms;
         let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
         let (sender, waits) = sleeper();
@@ -115,8 +122,9 @@ impl Threads {
 
     /// Measures the disk once before clients are served, then periodically on a new thread.
     pub(super) fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
-        let (mut watch, router, clock) =
-            (SpaceMonitor::new(space, self.sweeps.clone()), Arc::clone(&self.router), clock.clone());
+        let mut watch = SpaceMonitor::new(space, self.sweeps.clone());
+        let router = Arc::clone(&self.router);
+        let clock = clock.clone();
         let mut next = watch.measure(clock.now(), &router);
         let (stop, stopped) = channel();
         let thread = thread("disk-space", move || {
@@ -135,7 +143,10 @@ impl Threads {
 
 /// Returns when the rounds accept work.
 fn spawn_rounds(router: &Arc<Router>, clock: &Clock) -> Result<JoinHandle<()>, StartError> {
-    let (router, clock, workers, (opened, is_open)) = (Arc::clone(router), clock.clone(), Handle::current(), channel());
+    let router = Arc::clone(router);
+    let clock = clock.clone();
+    let workers = Handle::current();
+    let (opened, is_open) = channel();
     // The runtime is built on its thread, because async code must not drop one.
     let thread = thread("rounds", move || match Builder::new_current_thread().enable_io().build() {
         Ok(runtime) => {

@@ -51,7 +51,8 @@ impl WrongListener {
         }
         metrics.wrong_listener(listener);
         if !loopback.has_warned.swap(true, Ordering::Relaxed) {
-            let (name, advertised) = (listener.as_str(), &loopback.advertised);
+            let name = listener.as_str();
+            let advertised = &loopback.advertised;
             let setting = format!("ONCELOG_LISTENERS__{}__ADVERTISED", name.to_ascii_uppercase());
             tracing::warn!(
                 listener = name,
@@ -73,7 +74,8 @@ fn is_local(ip: IpAddr) -> bool {
 fn default_gateway(routes: &str) -> Option<Ipv4Addr> {
     let gateway = |line: &str| {
         let mut fields = line.split_whitespace().skip(1);
-        let (destination, gateway) = (fields.next()?, fields.next()?);
+        let destination = fields.next()?;
+        let gateway = fields.next()?;
         let mask = fields.nth(4)?;
         let gateway = u32::from_str_radix(gateway, 16).ok()?;
         let is_default = destination == "00000000" && mask == "00000000" && gateway != 0;

@@ -49,10 +49,12 @@ pub(super) fn fill_cache(file: &dyn File) -> io::Result<()> {
 
 pub(super) fn reads_same(one: &dyn File, other: &dyn File) -> io::Result<bool> {
     let size = one.size()?;
-    let (mut left, mut right) = (vec![0; CHUNK_BYTES], vec![0; CHUNK_BYTES]);
+    let mut left = vec![0; CHUNK_BYTES];
+    let mut right = vec![0; CHUNK_BYTES];
     let mut pos = 0_u64;
     while pos < size {
-        let (read, also) = (one.read_at(&mut left, pos)?, other.read_at(&mut right, pos)?);
+        let read = one.read_at(&mut left, pos)?;
+        let also = other.read_at(&mut right, pos)?;
         if read == 0 || read != also || left.get(..read) != right.get(..also) {
             return Ok(false);
         }

@@ -156,8 +156,11 @@ impl MemDisk {
     }
 
     fn handle(&self, path: &Path, node: usize) -> Arc<dyn File> {
-        let (tree, capacity) = (Arc::clone(&self.tree), self.capacity.clone());
-        let (path, faults, power) = (path.to_path_buf(), self.faults.clone(), self.power.clone());
+        let tree = Arc::clone(&self.tree);
+        let capacity = self.capacity.clone();
+        let path = path.to_path_buf();
+        let faults = self.faults.clone();
+        let power = self.power.clone();
         Arc::new(MemFile { tree, node, path, faults, power, capacity })
     }
 }

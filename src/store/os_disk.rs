@@ -55,7 +55,8 @@ impl OsDisk {
 
     /// Creates a copy-on-write clone of a file in `to`. Few file systems support this.
     pub fn reflink(&self, path: &Path, to: &Self, name: &Path) -> io::Result<()> {
-        let (access, mode) = (OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR | Mode::RGRP);
+        let access = OFlags::CLOEXEC;
+        let mode = Mode::RUSR | Mode::WUSR | Mode::RGRP;
         let from = rustix::fs::openat(&self.root_fd, path, OFlags::RDONLY | access, Mode::empty())?;
         let new = OFlags::CREATE | OFlags::TRUNC | OFlags::RDWR;
         let to = rustix::fs::openat(&to.root_fd, name, new | access, mode)?;
@@ -70,7 +71,8 @@ impl OsDisk {
 
     /// Changes the owner of a file or directory, which requires root.
     pub fn set_owner(&self, path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
-        let (user, group) = (rustix::fs::Uid::from_raw(user), rustix::fs::Gid::from_raw(group));
+        let user = rustix::fs::Uid::from_raw(user);
+        let group = rustix::fs::Gid::from_raw(group);
         Ok(rustix::fs::chownat(&self.root_fd, within(path), Some(user), Some(group), AtFlags::empty())?)
     }
 

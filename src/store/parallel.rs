@@ -5,7 +5,8 @@ use parking_lot::Mutex;
 /// Applies `work` to every item. The results come in no particular order.
 pub fn map<T: Send, R: Send>(threads: usize, items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
     let threads = threads.min(items.len());
-    let (items, results) = (Mutex::new(items.into_iter()), Mutex::new(Vec::new()));
+    let items = Mutex::new(items.into_iter());
+    let results = Mutex::new(Vec::new());
     let next = || items.lock().next();
     let run = || std::iter::from_fn(next).map(&work).for_each(|result| results.lock().push(result));
     std::thread::scope(|scope| {

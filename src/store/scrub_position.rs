@@ -44,7 +44,8 @@ impl ScrubPosition {
     }
 
     fn to_text(&self) -> String {
-        let (began, finished) = (self.began_wall_ms.unwrap_or(-1), self.finished_wall_ms.unwrap_or(-1));
+        let began = self.began_wall_ms.unwrap_or(-1);
+        let finished = self.finished_wall_ms.unwrap_or(-1);
         let place = |(part, offset): (&PartitionId, &Offset)| format!("{} {offset}\n", part.0);
         let next = self.next.as_ref().map_or("-\n".to_owned(), |(part, offset)| place((part, offset)));
         let damaged: String = self.damaged.iter().take(MAX_DAMAGED).map(place).collect();
@@ -60,7 +61,8 @@ impl ScrubPosition {
         let time = |field: &str| field.parse().ok().filter(|ms| *ms >= 0);
         let mut lines = text.lines().skip(1);
         let (began, finished) = lines.next()?.split_once(' ')?;
-        let (next, damaged) = (place(lines.next()?), lines.filter_map(place).collect());
+        let next = place(lines.next()?);
+        let damaged = lines.filter_map(place).collect();
         let found = Self { began_wall_ms: time(began), finished_wall_ms: time(finished), next, damaged };
         (found.to_text() == text).then_some(found)
     }

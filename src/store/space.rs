@@ -147,7 +147,8 @@ impl Space {
 
     /// Measures the disk and updates the level. It may block. An error leaves the level unchanged.
     pub fn measure(&self) -> io::Result<SpaceUsage> {
-        let (free, capacity) = (self.disk.free_bytes()?, self.disk.capacity_bytes()?);
+        let free = self.disk.free_bytes()?;
+        let capacity = self.disk.capacity_bytes()?;
         let thresholds = self.limits.thresholds(capacity);
         let mut state = self.state.lock();
         let before = self.level();
@@ -156,7 +157,8 @@ impl Space {
             SpaceLevel::Low if free >= thresholds.high => SpaceLevel::Ample,
             SpaceLevel::Ample | SpaceLevel::Low => before,
         };
-        (state.free, state.thresholds) = (free, thresholds);
+        state.free = free;
+        state.thresholds = thresholds;
         self.low.store(level == SpaceLevel::Low, Ordering::Relaxed);
         Ok(SpaceUsage { total: capacity, free, level, before, thresholds })
     }
@@ -239,7 +241,8 @@ impl Space {
     fn fill(&self, bytes: u64) -> io::Result<()> {
         let file = self.disk.create(&unfinished())?;
         let mut chunk = vec![0_u8; CHUNK_BYTES];
-        let (mut pos, mut draw) = (0_u64, 0x9E37_79B9_7F4A_7C15_u64);
+        let mut pos = 0_u64;
+        let mut draw = 0x9E37_79B9_7F4A_7C15_u64;
         while pos < bytes {
             for word in chunk.chunks_exact_mut(8) {
                 draw ^= draw << 13;
@@ -262,7 +265,8 @@ impl Space {
     /// Returns the warnings about disk space for the operator.
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
-        let (free, thresholds) = (state.free, state.thresholds);
+        let free = state.free;
+        let thresholds = state.thresholds;
         let low = (self.level() == SpaceLevel::Low).then(|| self.low_message(free, &thresholds));
         let missing = match state.reserve {
             Reserve::Spent => {

@@ -87,7 +87,8 @@ impl ThisBoot {
             None => {
                 let front = [encode(seed, next_part), encode(seed, 0)].concat();
                 let write = |file: Arc<dyn File>| file.write_at(&[IoSlice::new(&front)], FIRST_NEW_AT).map(|()| file);
-                let (recovered, end) = (SortedSet::new(), RECOVERED_AT as u64);
+                let recovered = SortedSet::new();
+                let end = RECOVERED_AT as u64;
                 (disk.create(path).and_then(write), BootNotes { first_new: next_part, recovered, commits: 0, end })
             }
         };

@@ -57,7 +57,8 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
 
 /// Builds the length prefix and header with which a request's body is sent on. Returns `None` if a length overflows.
 pub fn request_head(api: Api, version: i16, header: &RequestHeader, body_bytes: usize) -> Option<Vec<u8>> {
-    let (mut head, client_id) = (Vec::new(), header.client_id.as_deref());
+    let mut head = Vec::new();
+    let client_id = header.client_id.as_deref();
     head.put_i16(api.key());
     head.put_i16(version);
     head.put_i32(header.correlation_id);

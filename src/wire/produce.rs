@@ -41,7 +41,9 @@ pub struct PartitionResponse {
 impl<'a> ProduceRequest<'a> {
     pub fn read(version: i16, body: &'a Bytes) -> Result<Self, Malformed> {
         let mut from = FieldReader::new(Api::Produce, version, body);
-        let (transactional_id, acks, _timeout_ms) = (from.nullable_text()?, from.cursor.i16()?, from.cursor.i32()?);
+        let transactional_id = from.nullable_text()?;
+        let acks = from.cursor.i16()?;
+        let _timeout_ms = from.cursor.i32()?;
         let count = from.count()?;
         let mut topics = Vec::with_capacity(count);
         for _ in 0..count {

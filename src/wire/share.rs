@@ -46,7 +46,10 @@ impl ShareRequest {
         let from = &mut Cursor::new(body);
         let mut request = Self { group: text(from)?, member: text(from)?, epoch: from.i32()?, ..Self::default() };
         if api == Api::ShareFetch {
-            let (max_wait_ms, min_bytes, max_bytes, max_records) = (from.i32()?, from.i32()?, from.i32()?, from.i32()?);
+            let max_wait_ms = from.i32()?;
+            let min_bytes = from.i32()?;
+            let max_bytes = from.i32()?;
+            let max_records = from.i32()?;
             // The preferred size of a range of acquired records, which is only a hint.
             from.i32()?;
             let is_strict = version >= 2 && from.take(1)? != [0];
@@ -54,7 +57,8 @@ impl ShareRequest {
         }
         request.is_renewal = version >= 2 && from.take(1)? != [0];
         let batch = |from: &mut Cursor<'_>| {
-            let (first, last) = (Offset::from_be_bytes(from.exactly()?), Offset::from_be_bytes(from.exactly()?));
+            let first = Offset::from_be_bytes(from.exactly()?);
+            let last = Offset::from_be_bytes(from.exactly()?);
             Ok(AckBatch { first, last, codes: body.slice_ref(blob(from)?) })
         };
         let partition = |from: &mut Cursor<'_>| Ok(SharePartition { index: from.i32()?, acks: structs(from, batch)? });
@@ -204,7 +208,9 @@ pub fn read_start_offsets(version: i16, body: &[u8]) -> Result<Vec<GroupStarts>,
         blob(from).map(|_message| code)
     };
     let partition = |from: &mut Cursor<'_>| {
-        let (index, start, _leader_epoch) = (from.i32()?, Offset::from_be_bytes(from.exactly()?), from.i32()?);
+        let index = from.i32()?;
+        let start = Offset::from_be_bytes(from.exactly()?);
+        let _leader_epoch = from.i32()?;
         let lag = if version >= 1 { i64::from_be_bytes(from.exactly()?) } else { -1 };
         Ok(StartOffset { index, start, lag, error_code: error(from)? })
     };

@@ -20,9 +20,12 @@ pub struct AddPartitions<'a> {
 impl<'a> AddPartitions<'a> {
     pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
         let mut from = FieldReader::new(Api::AddPartitionsToTxn, version, body);
-        let (transactional_id, producer, mut topics) = (from.text()?, from.producer()?, SmallVec::new());
+        let transactional_id = from.text()?;
+        let producer = from.producer()?;
+        let mut topics = SmallVec::new();
         for _ in 0..from.count()? {
-            let (name, count) = (from.text()?, from.count()?);
+            let name = from.text()?;
+            let count = from.count()?;
             topics.push((name, from.cursor.take(count.saturating_mul(4))?.as_chunks().0));
             from.end_struct()?;
         }
@@ -86,7 +89,8 @@ pub struct EndTxn<'a> {
 impl<'a> EndTxn<'a> {
     pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
         let mut from = FieldReader::new(Api::EndTxn, version, body);
-        let (transactional_id, producer) = (from.text()?, from.producer()?);
+        let transactional_id = from.text()?;
+        let producer = from.producer()?;
         let outcome = if from.cursor.exactly()? == [0] { Outcome::Abort } else { Outcome::Commit };
         Ok(Self { transactional_id, producer, outcome })
     }

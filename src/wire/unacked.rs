@@ -22,7 +22,8 @@ pub fn is_among(stream: &[u8]) -> bool {
         cursor.take(usize::try_from(length).ok()?).ok()
     });
     frames.any(|frame| {
-        let (mut front, mut body) = (Cursor::new(frame), Bytes::copy_from_slice(frame));
+        let mut front = Cursor::new(frame);
+        let mut body = Bytes::copy_from_slice(frame);
         let (Ok(key), Ok(version)) = (front.i16(), front.i16()) else { return false };
         key == Api::Produce.key()
             && header::take_request(Api::Produce, version, &mut body, None).is_ok()

@@ -36,7 +36,8 @@ impl MemberKey {
     pub fn generate() -> Result<Self, Box<dyn std::error::Error>> {
         let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let certificate = CertificateParams::new([NAME.to_owned()])?.self_signed(&pair)?;
-        let (chain, key) = (vec![certificate.der().clone()], PrivateKeyDer::Pkcs8(pair.serialize_der().into()));
+        let chain = vec![certificate.der().clone()];
+        let key = PrivateKeyDer::Pkcs8(pair.serialize_der().into());
         let verifier = Arc::new(OwnerOfKey(provider().signature_verification_algorithms));
         let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
@@ -48,7 +49,8 @@ impl MemberKey {
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain, key)?;
         client.resumption = Resumption::disabled();
-        (server.session_storage, server.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
         Ok(Self { fingerprint: sha256(certificate.der()), client: Arc::new(client), server: Arc::new(server).into() })
     }
 

@@ -59,7 +59,8 @@ impl Acceptor {
     /// and metrics.
     pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
         let failed = |why| unusable(name, why);
-        let (rules, seen) = (rules(&files).map_err(failed)?, fingerprint(&files));
+        let rules = rules(&files).map_err(failed)?;
+        let seen = fingerprint(&files);
         let (config, not_after_s) = load(&files).map_err(failed)?;
         let current = Mutex::new(Loaded { config, not_after_s, gauge: CertificateExpiry::default() });
         let acceptor = Arc::new(Self { name: name.to_owned(), files, rules, current });
@@ -142,7 +143,8 @@ fn fingerprint(files: &ServerFiles) -> Fingerprint {
 }
 
 fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
-    let (mut previous, mut refused) = (in_use, None);
+    let mut previous = in_use;
+    let mut refused = None;
     loop {
         std::thread::sleep(POLL);
         let Some(acceptor) = acceptor.upgrade() else { return };
@@ -154,10 +156,12 @@ fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
         match load(&acceptor.files) {
             Ok((config, not_after_s)) if fingerprint(&acceptor.files) == seen => {
                 let mut current = acceptor.current.lock();
-                (current.config, current.not_after_s) = (config, not_after_s);
+                current.config = config;
+                current.not_after_s = not_after_s;
                 current.gauge.set(not_after_s);
                 drop(current);
-                (in_use, refused) = (seen, None);
+                in_use = seen;
+                refused = None;
                 tracing::info!(listener = acceptor.name, "TLS files reloaded");
             }
             Err(why) if refused != Some(seen) => {

@@ -35,7 +35,8 @@ pub(super) fn bytes(source: &Source) -> Result<Vec<u8>, String> {
 }
 
 fn open(store: &Store) -> Result<Content, String> {
-    let (name, bytes) = (&store.source, bytes(&store.source)?);
+    let name = &store.source;
+    let bytes = bytes(&store.source)?;
     if JAVA_MAGIC.iter().any(|magic| bytes.starts_with(magic)) {
         return Err(format!(
             "{name} is a store of the type JKS or JCEKS, which cannot be read: convert it with `keytool -importkeystore \
@@ -87,7 +88,8 @@ fn decrypt(pkcs12: &[u8], store: &Store, convert: &str) -> Result<Pkcs12Archive,
 
 /// Reads at least one certificate. The first of a key store is that of its key.
 pub(super) fn certificates(store: &Store) -> Result<Chain, String> {
-    let (name, found) = (&store.source, open(store)?);
+    let name = &store.source;
+    let found = open(store)?;
     let all = match &found {
         Content::Pem(text) => CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Chain, _>>().ok(),
         Content::Pkcs12(archive) => Some(chain(archive).map(|bag| bag.cert.as_der().to_vec().into()).collect()),
@@ -144,7 +146,8 @@ fn as_pkcs12(encrypted_key: &[u8]) -> Vec<u8> {
 
 /// Returns what a side presents in its handshakes, and when its certificate expires.
 pub(super) fn identity(files: &KeyPairFiles) -> Result<(Arc<SingleCertAndKey>, i64), String> {
-    let (cert_name, key_name) = (&files.cert.source, &files.key.source);
+    let cert_name = &files.cert.source;
+    let key_name = &files.key.source;
     let chain = certificates(&files.cert)?;
     let malformed = || format!("the certificate in {cert_name} is malformed");
     let leaf = chain.first().and_then(|leaf| Fields::of(leaf)).ok_or_else(malformed)?;

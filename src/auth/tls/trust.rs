@@ -28,7 +28,8 @@ pub(super) struct Trusted {
 
 impl Trusted {
     pub(super) fn read(store: &Store) -> Result<Self, String> {
-        let (mut listed, mut authorities) = (certificates(store)?, RootCertStore::empty());
+        let mut listed = certificates(store)?;
+        let mut authorities = RootCertStore::empty();
         listed.retain(|certificate| Fields::of(certificate).is_some());
         if listed.is_empty() {
             return Err(format!("{} holds no usable certificate", store.source));

@@ -121,7 +121,8 @@ impl Folder {
 
     fn read(&self, name: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
         let Some(file) = if_present(File::open(self.0.join(name)))? else { return Ok(None) };
-        let (found, range) = (file.metadata()?, range.unwrap_or(0..u64::MAX));
+        let found = file.metadata()?;
+        let range = range.unwrap_or(0..u64::MAX);
         if found.is_dir() {
             return Ok(None);
         }

@@ -141,7 +141,8 @@ impl Objects for S3 {
     fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
         let folder = self.path(folder)?;
         self.call("list objects", async {
-            let (mut found, mut listed) = (self.store.list(Some(&folder)), Vec::new());
+            let mut found = self.store.list(Some(&folder));
+            let mut listed = Vec::new();
             while let Some(object) = found.try_next().await? {
                 let name = below(&folder, &object.location);
                 listed.extend(name.map(|name| Listed { name: name.to_owned(), bytes: object.size }));

@@ -66,7 +66,8 @@ impl SharedJournal for Journal {
         }
         self.0.note_frame(after.number);
         self.call(async |session| {
-            let (query, body) = (Query::Append(Table::of_lap(after.lap)), Unlogged(&row.body));
+            let query = Query::Append(Table::of_lap(after.lap));
+            let body = Unlogged(&row.body);
             Ok(session.commit(query, &[&after.number, &after.writer, &row.at.writer, &row.at.lap, &body]).await? == 1)
         })
     }
@@ -117,7 +118,8 @@ impl SharedJournal for Journal {
                 session.commit(Query::Renew, &[&me.node, &me.writer, &Unlogged(&me.body), &leads]).await?;
             }
             let rows = session.rows(Query::Roster, &[]).await?;
-            let (mut members, mut absent) = (Vec::new(), Vec::new());
+            let mut members = Vec::new();
+            let mut absent = Vec::new();
             for row in &rows {
                 // Without members, the join leaves one row with the cluster's columns alone.
                 let Some(node) = row.try_get(2)? else { continue };

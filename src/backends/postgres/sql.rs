@@ -220,9 +220,12 @@ pub(super) fn create(id: &str, first: &Row, existing: Existing) -> String {
         )
     });
     let Position { number, writer, lap } = first.at;
-    let (journals, all) = (journals.concat(), Table::ALL.map(|table| table.to_string()).join(", "));
-    let (id, body, table, keeps) =
-        (bytea(id.as_bytes()), bytea(&first.body), Table::of_lap(lap), existing == Existing::Keep);
+    let journals = journals.concat();
+    let all = Table::ALL.map(|table| table.to_string()).join(", ");
+    let id = bytea(id.as_bytes());
+    let body = bytea(&first.body);
+    let table = Table::of_lap(lap);
+    let keeps = existing == Existing::Keep;
     format!(
         "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
         DO $$ BEGIN

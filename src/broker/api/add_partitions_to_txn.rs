@@ -36,7 +36,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     Ok(Handled::of_body(match found.map_err(Vec::into_iter) {
         Err(mut verdicts) => request.response(call.version, || codes.of(verdicts.next().flatten())),
         Ok(found) => {
-            let (id, addition) = (call.transactional_id(request.transactional_id), Addition::of_parts(found));
+            let id = call.transactional_id(request.transactional_id);
+            let addition = Addition::of_parts(found);
             // The coordinator answers once, and that answer applies to every partition (T-212).
             let verdict = ctx.broker.add_to_txn(id, request.producer, addition, call.client()).await;
             request.response(call.version, || codes.of(verdict.err()))

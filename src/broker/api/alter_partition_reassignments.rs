@@ -16,9 +16,11 @@ type Refused = (Refusal, String);
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterPartitionReassignmentsRequest = call.decode()?;
-    let (catalog, brokers) = (ctx.broker.catalog(), nodes::brokers(ctx));
+    let catalog = ctx.broker.catalog();
+    let brokers = nodes::brokers(ctx);
     let may_change_factor = request.allow_replication_factor_change;
-    let (mut codes, mut responses) = (Codes::new(ctx, call), Vec::new());
+    let mut codes = Codes::new(ctx, call);
+    let mut responses = Vec::new();
     for ReassignableTopic { name, partitions, .. } in request.topics {
         let topic = catalog.topic(&name).map(|topic| &**topic);
         let checked: Vec<_> = partitions.iter().map(|it| check(topic, it, &brokers, may_change_factor)).collect();

@@ -12,7 +12,8 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterReplicaLogDirsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
-    let (catalog, data_dir) = (ctx.broker.catalog(), ctx.config.data_dir.display().to_string());
+    let catalog = ctx.broker.catalog();
+    let data_dir = ctx.config.data_dir.display().to_string();
     let mut results = Vec::new();
     for (dir, requested) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic))) {
         let topic = catalog.topic(&requested.name);

@@ -42,7 +42,8 @@ pub fn offer(config: &Config, software: &str) -> Offer {
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let refused = |refusal| Codes::new(ctx, call).of(Some(refusal));
-    let (access, incarnation) = (&ctx.broker.access(), ctx.broker.identity().incarnation);
+    let access = &ctx.broker.access();
+    let incarnation = ctx.broker.identity().incarnation;
     let leader = LeaderFacts { access, incarnation, transaction_version: ctx.config.transactions.version };
     respond(call, &ctx.config, &leader, &refused)
 }

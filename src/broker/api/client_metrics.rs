@@ -61,8 +61,10 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
     if request.client_instance_id.is_nil() {
         return Err(Refusal::InvalidRequest);
     }
-    let (client, principal) = (instance(call, request.client_instance_id), call.peer.principal());
-    let (requested, now) = (ctx.broker.access().subscriptions.requested(&client), ctx.broker.clock().now());
+    let client = instance(call, request.client_instance_id);
+    let principal = call.peer.principal();
+    let requested = ctx.broker.access().subscriptions.requested(&client);
+    let now = ctx.broker.clock().now();
     ctx.broker.client_reports().admit((&client.id, principal), &requested, request.terminating, now)?;
     if request.subscription_id != requested.subscription_id {
         return Err(Refusal::UnknownSubscriptionId);
@@ -70,7 +72,8 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
     if requested.metrics.is_empty() {
         return Ok(());
     }
-    let (is_terminating, max_bytes) = (request.terminating, ctx.config.net.max_telemetry_bytes);
+    let is_terminating = request.terminating;
+    let max_bytes = ctx.config.net.max_telemetry_bytes;
     // A small compressed push can take too long to decode for a network thread.
     let read = move |_| {
         let mut data_points = 0;
@@ -96,7 +99,8 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
 
 /// Returns a copy of the uncompressed metrics, which does not keep the frame alive.
 fn payload(request: &PushTelemetryRequest, max_bytes: usize) -> Result<Box<[u8]>, Refusal> {
-    let (codec, bytes) = (request.compression_type, &*request.metrics);
+    let codec = request.compression_type;
+    let bytes = &*request.metrics;
     if codec != UNCOMPRESSED && !CODECS.contains(&codec) {
         return Err(Refusal::UnsupportedCompressionType);
     } else if bytes.len() > max_bytes {

@@ -54,7 +54,8 @@ impl CommitEntries {
         max_units: usize,
         find: impl Fn(&'a str) -> Result<&'c Arc<Topic>, Refusal>,
     ) -> Self {
-        let (mut entries, mut last) = (Self { statuses: Vec::new(), offsets: Vec::new() }, None);
+        let mut entries = Self { statuses: Vec::new(), offsets: Vec::new() };
+        let mut last = None;
         for named in named {
             let known = last.filter(|(name, _): &(&str, _)| std::ptr::eq(*name, named.topic) || *name == named.topic);
             let (_, topic) = *last.insert(known.unwrap_or_else(|| (named.topic, find(named.topic))));
@@ -73,7 +74,8 @@ impl CommitEntries {
         if metadata.len() > max_units && metadata.encode_utf16().count() > max_units {
             return EntryStatus::MetadataTooLong;
         }
-        let (offset, leader_epoch) = (named.offset, named.leader_epoch);
+        let offset = named.offset;
+        let leader_epoch = named.leader_epoch;
         self.offsets.push((part, ConsumerOffset { offset, leader_epoch, metadata: metadata.to_owned() }));
         EntryStatus::Accepted
     }

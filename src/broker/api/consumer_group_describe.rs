@@ -23,7 +23,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupDescribeRequest = call.decode()?;
     let rights = call.rights(ctx);
     let (ids, denied) = split(distinct(&request.group_ids), |id| rights.group(Operation::Describe, id.as_str()));
-    let (mut codes, mut groups) = (Codes::new(ctx, call), ListResponse::new(ctx, call));
+    let mut codes = Codes::new(ctx, call);
+    let mut groups = ListResponse::new(ctx, call);
     let mut entry = |id: &GroupId, described: Result<ConsumerDescription, Refusal>| {
         let group = match described.and_then(|group| authorized(rights, group)) {
             Ok(group) if request.include_authorized_operations => {

@@ -168,7 +168,8 @@ impl Call {
     /// budgets when the coordinator has taken it, because the group's memory is counted from then on.
     pub(super) async fn parked<T>(&self, ctx: &Ctx, reply: impl Future<Output = T>) -> T {
         *self.body.lock() = Bytes::new();
-        let (mut reply, allotment) = (pin!(reply), self.peer.state.allotment.lock().upgrade());
+        let mut reply = pin!(reply);
+        let allotment = self.peer.state.allotment.lock().upgrade();
         if allotment.as_ref().is_some_and(|allotment| !allotment.is_small()) {
             tokio::select! {
                 biased;

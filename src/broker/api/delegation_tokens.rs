@@ -19,7 +19,8 @@ const NAMES_REQUESTER_SINCE: i16 = 3;
 pub(super) fn create(ctx: &Ctx, call: &Call) -> HandlerResult {
     let version = call.version;
     refuse(ctx, call, refusal(call), |_: CreateDelegationTokenRequest, code| {
-        let (kind, name) = (StrBytes::from_static_str("User"), text(call.peer.principal().name()));
+        let kind = StrBytes::from_static_str("User");
+        let name = text(call.peer.principal().name());
         let response = CreateDelegationTokenResponse::default()
             .with_error_code(code)
             .with_principal_type(kind.clone())

@@ -20,7 +20,8 @@ const STREAMS_SUFFIX: &str = "-repartition";
 /// Partitions succeed or fail independently. The timeout is ignored, and the response waits until they are stored.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteRecordsRequest = call.decode()?;
-    let (catalog, requested) = (ctx.broker.catalog(), distinct(&request.topics));
+    let catalog = ctx.broker.catalog();
+    let requested = distinct(&request.topics);
     let partitions = requested.iter().flat_map(|(topic, partitions)| {
         let topic = call.rights(ctx).topic(Operation::Delete, topic).map(|()| *topic);
         partitions.iter().map(move |(at, offset)| (topic, *at, *offset))

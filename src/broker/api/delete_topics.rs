@@ -31,7 +31,8 @@ enum DeleteTarget {
 /// The request's timeout is ignored, because the topics are deleted before the response is sent.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteTopicsRequest = call.decode()?;
-    let (catalog, rights) = (ctx.broker.catalog(), call.rights(ctx));
+    let catalog = ctx.broker.catalog();
+    let rights = call.rights(ctx);
     // Denied entries are removed first. Finding duplicates among them would reveal which name belongs to which id.
     let (allowed, denied) = split(named(request), |named| authorize(rights, &catalog, named));
     let (valid, mut refused) = split_invalid(allowed, &catalog);
@@ -136,7 +137,8 @@ fn split_invalid(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, D
     for named in &all {
         *times.entry(same(named)).or_default() += 1;
     }
-    let (mut valid, mut refused) = (Vec::new(), InvalidTargets::new());
+    let mut valid = Vec::new();
+    let mut refused = InvalidTargets::new();
     for named in all {
         let key = match &named {
             DeleteTarget::Invalid(..) => Err("Specify either the topic name or the topic id."),

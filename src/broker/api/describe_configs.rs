@@ -25,7 +25,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeConfigsRequest = call.decode()?;
     let all_known = request.resources.iter().all(|one| ResourceKind::from_code(one.resource_type).is_some());
     let mut codes = Codes::new(ctx, call);
-    let (mut results, mut named_freely) = (ListResponse::new(ctx, call), 0..MAX_NAMED_FREELY);
+    let mut results = ListResponse::new(ctx, call);
+    let mut named_freely = 0..MAX_NAMED_FREELY;
     for resource in distinct(&request.resources) {
         let described = match ResourceKind::from_code(resource.resource_type).filter(|_| all_known) {
             None => Err((Refusal::InvalidRequest, "The request has an unknown resource type.".to_owned())),
@@ -52,7 +53,8 @@ async fn describe(
     kind: ResourceKind,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<ConfigEntry>, (Refusal, String)> {
-    let (keys, name) = (keys(resource), resource.resource_name.as_str());
+    let keys = keys(resource);
+    let name = resource.resource_name.as_str();
     let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
     allowed.map_err(|refusal| (refusal, DENIED.to_owned()))?;
     let described = ctx.broker.catalog().describe(kind, name, keys.as_deref(), ctx.broker.defaults());

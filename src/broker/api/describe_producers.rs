@@ -15,7 +15,8 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DescribeProducersRequest = call.decode()?;
     // Duplicates are skipped, because each would add the whole list of producers to the response.
-    let (mut codes, mut seen) = (Codes::new(ctx, call), SortedSet::new());
+    let mut codes = Codes::new(ctx, call);
+    let mut seen = SortedSet::new();
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let mut partitions = Vec::new();

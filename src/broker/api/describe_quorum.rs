@@ -46,7 +46,9 @@ fn is_metadata_partition(topics: &[RequestTopic]) -> bool {
 /// `meta.db` replaces Kafka's metadata log. The incarnation is reported as that log's end, because it only rises.
 fn quorum(ctx: &Ctx, members: &[nodes::Node]) -> PartitionData {
     let identity = ctx.broker.identity();
-    let (node, end, now) = (BrokerId(identity.node_id), i64::from(identity.incarnation), ctx.broker.clock().now());
+    let node = BrokerId(identity.node_id);
+    let end = i64::from(identity.incarnation);
+    let now = ctx.broker.clock().now();
     let voter = ReplicaState::default()
         .with_log_end_offset(end)
         .with_last_fetch_timestamp(now.wall_ms)

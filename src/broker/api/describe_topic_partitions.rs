@@ -45,7 +45,8 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let capacity = usize::try_from(request.response_partition_limit)
         .unwrap_or(0)
         .clamp(1, ctx.config.net.max_described_partitions);
-    let (rights, all_topics) = (call.rights(ctx), names.is_empty());
+    let rights = call.rights(ctx);
+    let all_topics = names.is_empty();
     let names = names.into_iter().filter(|name| name.as_str() >= start.topic.as_str());
     let (names, denied) = split(names, |name| rights.topic(Operation::Describe, name));
     let placement = Placement::on(ctx, nodes::ids(ctx, call));

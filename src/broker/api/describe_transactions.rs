@@ -23,7 +23,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Ok(described) => described,
         Err(refusal) => ids.into_iter().map(|id| Err((id, refusal))).collect(),
     };
-    let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
+    let catalog = ctx.broker.catalog();
+    let mut codes = Codes::new(ctx, call);
     let mut states = ListResponse::new(ctx, call);
     for described in described.into_iter().chain(denied.into_iter().map(Err)) {
         let admitted = |one: TxnDescription| states.admit(0).map_err(|refusal| (one.id.clone(), refusal)).map(|()| one);

@@ -41,10 +41,8 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
         Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
     };
     let rights = call.rights_in(ctx.reader);
-    let (limits, isolation) = (
-        FetchLimits::of(&request, ctx.config.net.max_fetch_bytes),
-        authorize_follower(rights, &request).and(isolation(&request)),
-    );
+    let limits = FetchLimits::of(&request, ctx.config.net.max_fetch_bytes);
+    let isolation = authorize_follower(rights, &request).and(isolation(&request));
     // A full request lists all its partitions. An incremental one lists only the changes to its session.
     let mut named = listed_partitions(call, &request);
     trace_partitions(ctx, call, &named);
@@ -246,7 +244,9 @@ fn record_metrics(
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
         }
-        ctx.reader.followed().into_iter().for_each(|logs| logs.count_served(records.size() as u64));
+        if let Some(logs) = ctx.reader.followed() {
+            logs.count_served(records.size() as u64);
+        }
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.high_watermark

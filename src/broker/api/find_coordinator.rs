@@ -38,7 +38,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if is_any_allowed && request.key_type == GROUP && ctx.broker.catalog().topic(OFFSETS).is_none() {
         create_offsets_topic(ctx).await;
     }
-    let (found, mut codes) = (address(ctx, call, request.key_type), Codes::new(ctx, call));
+    let found = address(ctx, call, request.key_type);
+    let mut codes = Codes::new(ctx, call);
     let mut address_of = |key: &str| match authorize(rights, request.key_type, key) {
         Ok(()) => found.clone(),
         Err(refusal) => no_coordinator(codes.of(Some(refusal)), None),

@@ -17,7 +17,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: JoinGroupRequest = call.decode()?;
     let fresh_member = ctx.broker.new_member_id(&member_id_prefix(call, &request));
     let join = join(call, &request, fresh_member);
-    let (group, member) = (GroupId::from(request.group_id.as_str()), join.member.clone());
+    let group = GroupId::from(request.group_id.as_str());
+    let member = join.member.clone();
     drop(request);
     let joined = call.parked(ctx, ctx.broker.join(group, join)).await;
     let joined = joined.unwrap_or_else(|refusal| JoinReply::refused(refusal, member));

@@ -79,7 +79,8 @@ pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, 
 /// Binds memory to a response until it is sent.
 pub(super) async fn hold(ctx: &Ctx, call: &Call, handled: Handled, reserved: Option<Reserved>) -> HandlerResult {
     let Handled::Response(pieces) = handled else { return Ok(handled) };
-    let (bytes, memory) = (pieces.iter().map(Bytes::len).sum::<usize>(), ctx.broker.responses());
+    let bytes = pieces.iter().map(Bytes::len).sum::<usize>();
+    let memory = ctx.broker.responses();
     let mut reserved = match reserved {
         _ if bytes <= SMALL_BYTES || UNCOUNTED.contains(&call.api) => {
             return Ok(Handled::Response(pieces));
@@ -141,7 +142,8 @@ impl<'a> ListResponse<'a> {
     }
 
     pub(super) fn finish(mut self) -> Handled {
-        let (api, mut head) = (self.call.api, vec![0; 4]);
+        let api = self.call.api;
+        let mut head = vec![0; 4];
         if api.is_flexible(self.call.version) {
             prost::encoding::encode_varint(u64::from(self.entries).saturating_add(1), &mut head);
             self.last.put_u8(0);

@@ -54,9 +54,12 @@ const ID_BYTES_AT_ONCE: usize = 16 << 10;
 
 /// One long id can take a tenth of a second to match, which is too long for a network thread.
 async fn matching(ctx: &Ctx, pattern: Regex, listed: Vec<TxnDescription>) -> Result<Vec<TxnDescription>, Refusal> {
-    let (pattern, mut rest, mut found) = (Arc::new(pattern), listed.into_iter(), Vec::new());
+    let pattern = Arc::new(pattern);
+    let mut rest = listed.into_iter();
+    let mut found = Vec::new();
     while rest.len() > 0 {
-        let (mut some, mut bytes) = (Vec::new(), 0);
+        let mut some = Vec::new();
+        let mut bytes = 0;
         while bytes < ID_BYTES_AT_ONCE
             && let Some(one) = rest.next()
         {

@@ -55,7 +55,8 @@ impl RequestedTopic {
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: MetadataRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
-    let ((mut response, placement), rights) = (cluster(ctx, call), call.rights(ctx));
+    let (mut response, placement) = cluster(ctx, call);
+    let rights = call.rights(ctx);
     response.topics = match select_topics(&request, call.version) {
         TopicSelection::Invalid => {
             return call.encode(&invalid_response(request, codes.of(Some(Refusal::InvalidRequest))));

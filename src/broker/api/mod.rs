@@ -111,7 +111,8 @@ impl Handlers {
 impl Service for Handlers {
     fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
-        let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
+        let ctx = Arc::clone(&self.ctx);
+        let call = Call::new(peer, request);
         let Some(trace) = trace else { return untraced(ctx, call) };
         let call = call.traced(Arc::clone(&trace));
         trace.follow(Box::pin(async move {
@@ -122,7 +123,8 @@ impl Service for Handlers {
     }
 
     fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
-        let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
+        let ctx = Arc::clone(&self.ctx);
+        let call = Call::new(peer, request);
         Box::pin(async move { produce::refuse_long(&ctx, &call).unwrap_or_else(Handled::from) })
     }
 

@@ -62,11 +62,12 @@ fn needs_lingering(call: &Call) -> bool {
 
 /// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as in sync.
 pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
-    let (id, (host, port)) = (BrokerId(ctx.broker.identity().node_id), ctx.address_for(&call.peer.listener));
+    let id = BrokerId(ctx.broker.identity().node_id);
+    let (host, port) = ctx.address_for(&call.peer.listener);
     let own = Node { id, host: text(host), port, rack: None };
     let Some(leadership) = ctx.broker.leadership() else { return (vec![own], Vec::new()) };
-    let (view, own) =
-        (leadership.membership.view(), Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own });
+    let view = leadership.membership.view();
+    let own = Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own };
     let other = |member: &Description| Node::of(member, call).filter(|node| node.id != id);
     let followers = view.members.iter().filter(|member| member.serves()).filter_map(other);
     let lingering = view.lingering.iter().filter(|_| needs_lingering(call)).filter_map(other);
@@ -80,7 +81,8 @@ pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {
 impl Node {
     fn of(member: &Description, call: &Call) -> Option<Self> {
         let contact = member.contact.as_ref()?;
-        let (address, rack) = (contact.listener(call.peer.listener.as_str())?, contact.rack.as_deref().map(text));
+        let address = contact.listener(call.peer.listener.as_str())?;
+        let rack = contact.rack.as_deref().map(text);
         Some(Self { id: BrokerId(member.node), host: text(&address.host), port: address.port, rack })
     }
 }

@@ -53,7 +53,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetFetchRequest = call.decode()?;
     let require_stable = request.require_stable;
     let mut requested = SortedSet::new();
-    let (mut list, mut codes) = (ListResponse::new(ctx, call), Codes::new(ctx, call));
+    let mut list = ListResponse::new(ctx, call);
+    let mut codes = Codes::new(ctx, call);
     let rights = call.rights(ctx);
     for query in queries(call.version, request) {
         let first = requested.insert(query.group.clone());

@@ -52,7 +52,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let body = call.body();
     let request = read(call, &body)?;
     let throttle_ms = throttle::produce(ctx, call);
-    let (interest, presence) = (&Interest::of(ctx, call), &call.peer.state.presence);
+    let interest = &Interest::of(ctx, call);
+    let presence = &call.peer.state.presence;
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(Validated::is_unfinished);
     let adds = implicit_add::is_needed(ctx, call, &request, &validated);
@@ -443,7 +444,8 @@ fn respond(
 fn partition(stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionResponse {
     match stored {
         Ok(Produced { base_offset, append_time_ms, log_start }) => {
-            let (code, bad_records) = (codes::NONE, Vec::new());
+            let code = codes::NONE;
+            let bad_records = Vec::new();
             PartitionResponse { code, base_offset, append_time_ms, log_start, bad_records, message: None }
         }
         Err(ProduceError { refusal, log_start, message, bad_records }) => {

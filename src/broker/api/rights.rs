@@ -150,7 +150,9 @@ impl Rights<'_> {
     fn deny(self, operation: Operation, resource_type: ResourceType, name: &str) -> Refusal {
         let Self { reader, call, .. } = self;
         if !call.checked.denial_logged.swap(true, Ordering::Relaxed) {
-            let (principal, address, api) = (call.peer.principal(), call.peer.address, call.api.name());
+            let principal = call.peer.principal();
+            let address = call.peer.address;
+            let api = call.api.name();
             reader.record_denial(&Denial { principal, address, api, operation, resource_type, name });
         }
         match resource_type {
@@ -186,7 +188,8 @@ pub(super) fn split<T, E>(
     entries: impl IntoIterator<Item = T>,
     mut check: impl FnMut(&T) -> Result<(), E>,
 ) -> (Vec<T>, Vec<(T, E)>) {
-    let (mut allowed, mut denied) = (Vec::new(), Vec::new());
+    let mut allowed = Vec::new();
+    let mut denied = Vec::new();
     for entry in entries {
         match check(&entry) {
             Ok(()) => allowed.push(entry),

@@ -61,7 +61,8 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
 /// atomically, so the old and the new one never both work.
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterUserScramCredentialsRequest = call.decode()?;
-    let (mut changes, mut results) = (Vec::new(), SortedMap::new());
+    let mut changes = Vec::new();
+    let mut results = SortedMap::new();
     for (user, user_changes) in changes_by_user(ctx, &request) {
         results.insert(user.clone(), user_changes.map(|user_changes| changes.extend(user_changes)));
     }
@@ -117,7 +118,8 @@ fn changes_by_user<'a>(
     };
     let deletions = request.deletions.iter().map(|deletion| (&deletion.name, deletion.mechanism, None));
     let upsertions = request.upsertions.iter().map(|upsertion| (&upsertion.name, upsertion.mechanism, Some(upsertion)));
-    let (mut seen, mut by_user) = (SortedSet::new(), SortedMap::new());
+    let mut seen = SortedSet::new();
+    let mut by_user = SortedMap::new();
     for (user, mechanism, upsertion) in deletions.chain(upsertions) {
         let user_changes = by_user.entry(user).or_insert_with(|| Ok(Vec::new()));
         if !seen.insert((user, mechanism)) {

@@ -40,7 +40,8 @@ pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
 }
 
 async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {
-    let (epoch, limits) = (check(call, &request)?, request.limits);
+    let epoch = check(call, &request)?;
+    let limits = request.limits;
     if epoch == SessionEpoch::Open {
         call.peer.state.share_sessions.get_or_init(|| ctx.broker.guard_share_sessions(call.peer.connection));
     }
@@ -50,7 +51,8 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
     for (name, result) in acked.into_iter().zip(acks) {
         results.entry(name).or_default().ack_refusal = result.err();
     }
-    let (lock_duration_ms, mut throttle_ms) = (view.settings.lock_duration_ms, 0);
+    let lock_duration_ms = view.settings.lock_duration_ms;
+    let mut throttle_ms = 0;
     if epoch != SessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
         let quota = FetchQuota::of(ctx.broker.reader(), call);
         throttle_ms = quota.held_back().unwrap_or(0);
@@ -97,7 +99,8 @@ fn session_request(
     request: ShareRequest,
     results: &mut Results,
 ) -> (SessionRequest, Vec<(TopicId, i32)>) {
-    let (catalog, is_fetch) = (ctx.broker.catalog(), call.api == Api::ShareFetch);
+    let catalog = ctx.broker.catalog();
+    let is_fetch = call.api == Api::ShareFetch;
     let part_of = |id: TopicId, index: i32| catalog.topic_by_id(id)?.part(index);
     let forgotten = request.forgotten.iter().flat_map(|(id, indexes)| indexes.iter().map(move |index| (*id, *index)));
     let mut session = SessionRequest {
@@ -111,7 +114,9 @@ fn session_request(
     // The entries of one partition are joined, because the coordinator goes through its window for each.
     let mut listed: SortedMap<(TopicId, i32), Vec<AckBatch>> = SortedMap::new();
     for (id, partitions) in request.topics {
-        partitions.into_iter().for_each(|one| listed.entry((id, one.index)).or_default().extend(one.acks));
+        for one in partitions {
+            listed.entry((id, one.index)).or_default().extend(one.acks);
+        }
     }
     let mut acked = Vec::new();
     for ((id, index), acks) in listed {
@@ -150,9 +155,11 @@ fn add_taken(ctx: &Ctx, taken: Vec<(PartitionId, Result<Taken, Refusal>)>, resul
 }
 
 fn topics(ctx: &Ctx, call: &Call, results: Results) -> Vec<(TopicId, Vec<SharedRecords>)> {
-    let (mut codes, mut topics) = (Codes::new(ctx, call), Vec::<(TopicId, Vec<SharedRecords>)>::new());
+    let mut codes = Codes::new(ctx, call);
+    let mut topics = Vec::<(TopicId, Vec<SharedRecords>)>::new();
     for ((id, index), PartitionResult { fetch_refusal, ack_refusal, taken }) in results {
-        let (error_code, ack_code) = (codes.of(fetch_refusal), codes.of(ack_refusal));
+        let error_code = codes.of(fetch_refusal);
+        let ack_code = codes.of(ack_refusal);
         let partition = SharedRecords { index, error_code, ack_code, records: taken.records, acquired: taken.acquired };
         match topics.last_mut().filter(|(last, _)| *last == id) {
             Some((_, partitions)) => partitions.push(partition),

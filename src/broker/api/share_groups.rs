@@ -52,7 +52,8 @@ fn answered(HeartbeatReply { member, epoch, interval_ms, assignment }: Heartbeat
 
 pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ShareGroupDescribeRequest = call.decode()?;
-    let (mut codes, mut groups) = (Codes::new(ctx, call), ListResponse::new(ctx, call));
+    let mut codes = Codes::new(ctx, call);
+    let mut groups = ListResponse::new(ctx, call);
     for id in distinct(&request.group_ids) {
         let group = match describe_one(ctx, call, &id, &mut groups).await {
             Ok(group) if request.include_authorized_operations => {
@@ -84,7 +85,8 @@ async fn describe_one(
     if id.is_empty() {
         return Err(Refusal::InvalidGroupId);
     }
-    let (group, catalog) = (ctx.broker.share_group(id.clone()).await?, ctx.broker.catalog());
+    let group = ctx.broker.share_group(id.clone()).await?;
+    let catalog = ctx.broker.catalog();
     group.subscribed_topics().iter().try_for_each(|name| rights.topic(Operation::Describe, name.as_str()))?;
     // Every member lists all partitions of its topics, which are built and then encoded.
     let topics = group.members().flat_map(|member| member.names.iter()).filter_map(|name| catalog.topic(name.as_str()));

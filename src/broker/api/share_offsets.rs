@@ -34,7 +34,9 @@ pub(super) fn decode_describe(call: &Call) -> Result<DescribeShareGroupOffsetsRe
 
 pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request = decode_describe(call)?;
-    let (mut codes, mut seen, mut groups) = (Codes::new(ctx, call), SortedSet::new(), Vec::new());
+    let mut codes = Codes::new(ctx, call);
+    let mut seen = SortedSet::new();
+    let mut groups = Vec::new();
     let listed = request.groups.iter().flat_map(|group| group.topics.iter().flatten());
     let is_too_long = listed.map(|topic| topic.partitions.len()).sum::<usize>() > MAX_LISTED;
     // A name of a few bytes can produce kilobytes of response, so each group is answered once.
@@ -103,8 +105,10 @@ async fn lag(ctx: &Ctx, part: PartitionId, progress: &ShareProgress) -> Result<i
 
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: AlterShareGroupOffsetsRequest = call.decode()?;
-    let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
-    let (mut starts, mut responses) = (Vec::new(), Vec::new());
+    let catalog = ctx.broker.catalog();
+    let mut codes = Codes::new(ctx, call);
+    let mut starts = Vec::new();
+    let mut responses = Vec::new();
     for requested in request.topics {
         let topic = Named::ByName(&requested.topic_name).find(&catalog, call.rights(ctx), Operation::Read);
         let partitions = requested.partitions.iter().map(|one| {
@@ -125,8 +129,10 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 pub(super) async fn delete(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: DeleteShareGroupOffsetsRequest = call.decode()?;
-    let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
-    let (mut topics, mut responses) = (SortedMap::new(), Vec::new());
+    let catalog = ctx.broker.catalog();
+    let mut codes = Codes::new(ctx, call);
+    let mut topics = SortedMap::new();
+    let mut responses = Vec::new();
     for requested in request.topics {
         let topic = Named::ByName(&requested.topic_name).find(&catalog, call.rights(ctx), Operation::Read);
         topics.extend(topic.map(|topic| (topic.id, topic)));

@@ -14,7 +14,8 @@ const NAMES_PROTOCOL: i16 = 5;
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: SyncGroupRequest = call.decode()?;
     let synced = if is_complete(&request, call.version) {
-        let (group, sync) = (GroupId::from(request.group_id.as_str()), sync(&request));
+        let group = GroupId::from(request.group_id.as_str());
+        let sync = sync(&request);
         drop(request);
         call.parked(ctx, ctx.broker.sync(group, sync)).await.unwrap_or_else(SyncReply::refused)
     } else {

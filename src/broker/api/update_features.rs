@@ -30,7 +30,8 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 fn check(features: &[Feature], update: &FeatureUpdateKey) -> Result<(), String> {
-    let (name, requested) = (&update.feature, update.max_version_level);
+    let name = &update.feature;
+    let requested = update.max_version_level;
     match features.iter().find(|feature| feature.name == update.feature.as_str()) {
         None => Err(format!(
             "Invalid update version {requested} for feature {name}. This broker does not support this feature."

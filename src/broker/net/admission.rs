@@ -27,7 +27,8 @@ pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
 impl AddressCounts {
     /// Counts a connection, or returns `None` if the address already has `limit` of them.
     pub(super) fn count(self: &Arc<Self>, address: IpAddr, limit: usize) -> Option<AddressPermit> {
-        let (address, mut all) = (address.to_canonical(), self.0.lock());
+        let address = address.to_canonical();
+        let mut all = self.0.lock();
         let open = all.entry(address).or_default();
         (*open < limit).then(|| {
             *open += 1;
@@ -108,7 +109,8 @@ impl LoginSlots {
                 break permit;
             }
         };
-        let (origin, connection) = (oncelog_auth::origin(peer.address.ip()), peer.connection);
+        let origin = oncelog_auth::origin(peer.address.ip());
+        let connection = peer.connection;
         let (keep_open, displaced) = oneshot::channel();
         self.waiting
             .lock()
@@ -121,7 +123,8 @@ impl LoginSlots {
 
     /// Displaces one connection if it is old enough, and returns when to try again.
     fn displace(&self) -> Instant {
-        let (now, mut waiting) = (Instant::now(), self.waiting.lock());
+        let now = Instant::now();
+        let mut waiting = self.waiting.lock();
         let mut numbers: Vec<u64> = waiting.values().flat_map(SortedMap::keys).copied().collect();
         if numbers.len() <= self.spared {
             return now + GRACE;

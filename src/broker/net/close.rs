@@ -121,7 +121,9 @@ struct LogWindow {
 
 impl ConnectionLog {
     pub(super) fn connection_ended(&self, peer: &Peer, reason: &CloseReason) {
-        let (listener, address, cause) = (peer.listener.as_str(), peer.address, reason.cause());
+        let listener = peer.listener.as_str();
+        let address = peer.address;
+        let cause = reason.cause();
         if reason.is_ordinary() {
             tracing::debug!(listener, %address, cause, "connection closed: {reason}");
         } else if let Some(silenced) = self.should_log(cause, Instant::now()) {
@@ -137,7 +139,8 @@ impl ConnectionLog {
 
     pub(super) fn long_request(&self, peer: &Peer, bytes: usize, limit: usize) {
         if let Some(silenced) = self.should_log("long_request", Instant::now()) {
-            let (listener, address) = (peer.listener.as_str(), peer.address);
+            let listener = peer.listener.as_str();
+            let address = peer.address;
             tracing::warn!(
                 listener, %address, silenced,
                 "a Produce request of {bytes} bytes is refused: net.max_request_bytes is {limit}"

@@ -61,7 +61,8 @@ where
     R: AsyncRead + Unpin + Send,
     W: AsyncWrite + Unpin + Send,
 {
-    let (activity, pipeline) = (Activity::new(), Pipeline::new(net.limits.max_ahead));
+    let activity = Activity::new();
+    let pipeline = Pipeline::new(net.limits.max_ahead);
     let reading = async {
         let reader = FrameReader::new(read, &activity, &peer.state.presence);
         let reason = requests::read(reader, session, peer, net, &pipeline, shutdown).await;

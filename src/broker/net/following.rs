@@ -186,7 +186,8 @@ impl Shared {
 
     fn answer(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         let is_redirect = matches!(routing::route(request.api), Route::NotLeader | Route::NotCoordinator);
-        let (rules, view) = (self.membership().rules()?, self.membership().view());
+        let rules = self.membership().rules()?;
+        let view = self.membership().view();
         let leaders_version = view.leader().and_then(Description::settings).map(|it| it.transaction_version);
         let handled = routing::answer(&Call::new(peer, request), &self.config, &rules, leaders_version)?;
         self.metrics.follower_request(if is_redirect { FollowerResult::Redirected } else { FollowerResult::Answered });
@@ -252,7 +253,8 @@ impl Shared {
 
     /// Holds a request until a leader is reached, which may be this broker by then.
     async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        let (route, deadline) = (routing::route(request.api), Dialer::deadline());
+        let route = routing::route(request.api);
+        let deadline = Dialer::deadline();
         let first_lead = self.membership().lead();
         loop {
             let reached = peer.state.presence.look_after(self.tunnel_of(peer, deadline)).await?;
@@ -303,8 +305,9 @@ impl Shared {
                 return Ok(Reached::Leader(tunnel));
             }
         }
-        let (listener, principal, software) =
-            (peer.listener.clone(), peer.principal.clone(), peer.state.software.get());
+        let listener = peer.listener.clone();
+        let principal = peer.principal.clone();
+        let software = peer.state.software.get();
         let hello = Hello::Kafka { address: peer.address, listener, principal, software: software.cloned() };
         self.dialer.reach(&hello, deadline).await
     }

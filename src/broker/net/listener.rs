@@ -84,7 +84,8 @@ impl Network {
     /// Has the thread of the rounds wait for the socket.
     fn register(&self, stream: TcpStream) -> io::Result<TcpStream> {
         let Some(runtime) = self.service.rounds().and_then(|rounds| rounds.runtime()) else { return Ok(stream) };
-        let (stream, _context) = (stream.into_std()?, runtime.enter());
+        let stream = stream.into_std()?;
+        let _context = runtime.enter();
         TcpStream::from_std(stream)
     }
 
@@ -225,7 +226,8 @@ async fn accept(
     loop {
         let (stream, address) = listener.accept().await?;
         let stream = net.register(stream)?;
-        let (peer, limit) = (net.peer(&stream, address, name), net.limits.of_address(address.ip()));
+        let peer = net.peer(&stream, address, name);
+        let limit = net.limits.of_address(address.ip());
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);
             net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
@@ -250,7 +252,9 @@ async fn serve_connection(
     net: Arc<Network>,
     shutdown: watch::Receiver<bool>,
 ) {
-    let (stream, peer, net) = (accepted.stream, &accepted.peer, &*net);
+    let stream = accepted.stream;
+    let peer = &accepted.peer;
+    let net = &*net;
     net.observer.opened(peer);
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(address = %peer.address, "cannot set TCP_NODELAY, so responses may be delayed: {error}");

@@ -78,7 +78,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
             return self.respond(api, 0, requests::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
         };
         let (request, _) = requests::parse_request(api, version, frame, None, self.net)?;
-        let (correlation_id, since) = (request.correlation_id, Instant::now());
+        let correlation_id = request.correlation_id;
+        let since = Instant::now();
         self.net.observer.started(api, length);
         check_outage(self.net)?;
         let (body, denial) = if api == Api::ApiVersions {

@@ -217,7 +217,8 @@ async fn read_request<R: AsyncRead + Unpin>(
         FrameKind::Request(api, version) => (api, version),
         FrameKind::LongProduce(version) => (Api::Produce, version),
         FrameKind::UnknownApiVersions => {
-            let (correlation_id, body) = (correlation_id(&frame)?, header::unsupported_api_versions());
+            let correlation_id = correlation_id(&frame)?;
+            let body = header::unsupported_api_versions();
             return Ok(FrameAction::Respond { api: Api::ApiVersions, version: 0, correlation_id, body });
         }
     };

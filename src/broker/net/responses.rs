@@ -40,7 +40,8 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
     net: &Network,
     activity: &Activity,
 ) -> CloseReason {
-    let (mut in_flight, mut output) = (InFlightRequests::default(), Output::default());
+    let mut in_flight = InFlightRequests::default();
+    let mut output = Output::default();
     while poll_fn(|context| in_flight.poll_responses(pipeline, peer, net, context)).await {
         let now = activity.touch();
         let (count, end) = output.frame(&mut in_flight, now, net);
@@ -80,7 +81,9 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
             if let RequestMemory::Allotted(allotment) = &memory {
                 *peer.state.allotment.lock() = Arc::downgrade(allotment);
             }
-            let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
+            let api = request.api;
+            let version = request.version;
+            let correlation_id = request.correlation_id;
             let handler = if is_long {
                 net.log.long_request(peer, ready.frame_bytes, net.limits.frame.max_bytes);
                 net.service.refuse_long(peer, request)
@@ -153,7 +156,8 @@ impl RequestState {
         if let Self::Running(handler) = self
             && let Poll::Ready(handled) = handler.as_mut().poll(context)
         {
-            (*self, slot.memory) = (Self::Done(handled), None);
+            *self = Self::Done(handled);
+            slot.memory = None;
         }
     }
 }
@@ -270,7 +274,8 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Returns whether everything was written. The deadline applies only to waits for the client, because a transfer
     /// must not be interrupted.
     async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, CloseReason> {
-        let (mut direct, mut ahead) = (self.socket.as_ref(), ReadAhead::default());
+        let mut direct = self.socket.as_ref();
+        let mut ahead = ReadAhead::default();
         while let Some(front) = pieces.front_mut() {
             match (front, direct) {
                 (front, _) if front.size() == 0 => {

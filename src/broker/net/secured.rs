@@ -92,7 +92,8 @@ impl PendingConnection<'_> {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send,
     {
-        let (peer, net) = (self.peer, self.net);
+        let peer = self.peer;
+        let net = self.net;
         let mut session = self.security.sasl.as_ref().map(|sasl| SaslSession::new(sasl, net, peer.address));
         if let Some(session) = &mut session {
             principal = self.in_time(Box::pin(login::run(stream, session, peer, net))).await??;

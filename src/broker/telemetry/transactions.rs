@@ -128,7 +128,9 @@ impl Transactions {
             }
             Event::EndRequested { number, outcome, cause } => self.change(number, |trace| {
                 if trace.requested.is_none() || trace.is_abandoned {
-                    (trace.requested, trace.is_abandoned, trace.earlier) = (Some(at), false, trace.events.len());
+                    trace.requested = Some(at);
+                    trace.is_abandoned = false;
+                    trace.earlier = trace.events.len();
                 }
                 trace.event(SpanEvent::new("asked", at, spans::end_attributes(outcome, cause).into(), 0));
             }),
@@ -161,13 +163,17 @@ impl Transactions {
             }
             Event::Finished { decision_id, .. } => {
                 let number = self.traced.lock().by_decision.get(&decision_id).copied();
-                number.into_iter().for_each(|number| self.end(number, at));
+                if let Some(number) = number {
+                    self.end(number, at);
+                }
             }
             Event::Fenced { fencing, .. } if !fencing.is_idle_takeover() => {
                 let Fencing { ref id, old, new, reason, .. } = *fencing;
                 let number = self.traced.lock().by_id.get(id).copied();
                 let fenced = || SpanEvent::new("fenced", at, spans::fenced(old, new, reason), 0);
-                number.into_iter().for_each(|number| self.change(number, |trace| trace.event(fenced())));
+                if let Some(number) = number {
+                    self.change(number, |trace| trace.event(fenced()));
+                }
             }
             _ => {}
         }
@@ -206,7 +212,8 @@ impl Transactions {
     }
 
     fn decide(&self, number: u64, decided: Decided) {
-        let (at, decision_id) = (decided.at, decided.decision_id);
+        let at = decided.at;
+        let decision_id = decided.decision_id;
         let mut traced = self.traced.lock();
         let Some(trace) = traced.by_number.get_mut(&number) else { return };
         trace.decided = Some(decided);

@@ -31,7 +31,9 @@ pub(super) fn copy(
     let file = from.open(source).map_err(failed)?;
     let bytes = bytes.map_or_else(|| file.size(), Ok).map_err(failed)?;
     let copy = to.create(path).map_err(failed)?;
-    let (mut at, mut crc, mut unsynced) = (0_u64, 0_u32, 0_u64);
+    let mut at = 0_u64;
+    let mut crc = 0_u32;
+    let mut unsynced = 0_u64;
     let mut buffer = vec![0; usize::try_from(bytes).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES)];
     while at < bytes {
         check_active()?;
@@ -43,7 +45,8 @@ pub(super) fn copy(
         crc = crc32c::crc32c_append(crc, chunk);
         copy.write_at(&[IoSlice::new(chunk)], at).map_err(failed)?;
         let step = u64::try_from(wanted).unwrap_or(0);
-        (at, unsynced) = (at.saturating_add(step), unsynced.saturating_add(step));
+        at = at.saturating_add(step);
+        unsynced = unsynced.saturating_add(step);
         if unsynced >= UNSYNCED_BYTES {
             sync_and_evict(&*copy).map_err(failed)?;
             unsynced = 0;
@@ -104,7 +107,9 @@ pub(super) fn describe(disk: &dyn Disk, path: &Path) -> Result<Option<BackupFile
         return Ok(None);
     }
     let file = disk.open(path).map_err(failed)?;
-    let (mut bytes, mut crc, mut buffer) = (0, 0, vec![0; CHUNK_BYTES]);
+    let mut bytes = 0;
+    let mut crc = 0;
+    let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let read = file.read_at(&mut buffer, bytes).map_err(failed)?;
         if read == 0 {

@@ -39,9 +39,11 @@ impl Lease {
     /// Asks the broker to begin a backup. A signal sets `interrupted` to cancel it.
     pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupStart), String> {
         let begun: BackupStart = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
-        let (backup, failure) = (begun.backup, Arc::new(Mutex::new(None)));
+        let backup = begun.backup;
+        let failure = Arc::new(Mutex::new(None));
         let (end, ended) = channel::<()>();
-        let (thread_admin, thread_failure) = (admin.clone(), Arc::clone(&failure));
+        let thread_admin = admin.clone();
+        let thread_failure = Arc::clone(&failure);
         let renewing = std::thread::spawn(move || {
             while ended.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let renewed = send_step::<BackupLease>(

@@ -72,7 +72,8 @@ pub(crate) fn backup(
     data_dir: Option<&Path>,
     find_damage: FindDamage<'_>,
 ) -> Result<String, String> {
-    let (clock, interrupted) = (Clock::system(), interruptible()?);
+    let clock = Clock::system();
+    let interrupted = interruptible()?;
     let began = clock.exact();
     let backup_dir = BackupDir::create(target)?;
     let (lease, begun) = Lease::begin(admin, Arc::clone(&interrupted))?;
@@ -136,7 +137,8 @@ pub(in crate::cli) fn create(
     let backup_dir = BackupDir::create(target)?;
     let exported = export(&backup_dir.disk)?;
     let dirs: SortedSet<&str> = exported.paths.iter().filter_map(|path| Some(path.split_once('/')?.0)).collect();
-    let (release, id) = (env!("CARGO_PKG_VERSION").to_owned(), exported.cluster_id.clone());
+    let release = env!("CARGO_PKG_VERSION").to_owned();
+    let id = exported.cluster_id.clone();
     let mut manifest = Manifest::new(release, id, exported.wall_ms, dirs.len());
     for path in &exported.paths {
         manifest.files.push(copy::describe(&backup_dir.disk, Path::new(path))?.ok_or(format!("{path} is gone"))?);

@@ -43,7 +43,8 @@ impl<'a> PartitionCopy<'a> {
     /// transaction indexes, so that the indexes hold every aborted transaction below each snapshot.
     pub(super) fn run(&mut self, check_active: CancelCheck<'_>) -> Result<(), String> {
         let names = self.from.list(Path::new("")).map_err(|error| format!("{}: {error}", self.files.dir))?;
-        let (first, active) = (self.files.first, self.files.active);
+        let first = self.files.first;
+        let active = self.files.active;
         let found: Vec<(i64, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
         let of = |wanted: FileKind| found.iter().filter(move |(_, kind)| *kind == wanted).map(|(base, _)| *base);
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {

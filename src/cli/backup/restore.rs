@@ -172,7 +172,8 @@ fn restore_file(
 pub(crate) fn give_to_owner(data_dir: &Path) -> Result<(), String> {
     let failed =
         |error: io::Error| format!("the files cannot be given to the owner of {}: {error}", data_dir.display());
-    let (disk, root) = (OsDisk::existing(data_dir).map_err(failed)?, Path::new(""));
+    let disk = OsDisk::existing(data_dir).map_err(failed)?;
+    let root = Path::new("");
     let owner = disk.owner(Path::new(META)).map_err(failed)?;
     let names = disk.list(root).map_err(failed)?;
     let folders = names.iter().filter(|name| is_partition(name) || *name == DAMAGE_DIR).map(Path::new);

@@ -75,7 +75,8 @@ impl BackupDir {
         sync(&self.disk, &manifest.files)?;
         manifest.write(&self.disk)?;
         let parent = OsDisk::existing(self.path.parent().unwrap_or(Path::new("/"))).map_err(failed)?;
-        let (from, to) = (self.partial.file_name().unwrap_or_default(), self.path.file_name().unwrap_or_default());
+        let from = self.partial.file_name().unwrap_or_default();
+        let to = self.path.file_name().unwrap_or_default();
         parent.rename(Path::new(from), Path::new(to)).map_err(failed)?;
         parent.sync_dir(Path::new("")).map_err(failed)?;
         self.state = State::Complete;

@@ -71,7 +71,9 @@ fn check_members(members: &[Description], report: &mut Report<'_>) {
     if differences.is_empty() && members.iter().filter_map(Description::settings).count() > 1 {
         report.ok("its members agree in who may do what, and in what is kept");
     }
-    differences.into_iter().for_each(|difference| report.note(difference));
+    for difference in differences {
+        report.note(difference);
+    }
     for why in unfit_members(members) {
         report.fail("a member cannot lead", format!("{why}: its log and its /readyz have the remedy"));
     }
@@ -102,7 +104,8 @@ fn check_standby(facts: &ServerFacts, replication: DatabaseReplication, report: 
 
 /// Uses each right that a broker needs, on an object outside every cluster's folder. Returns the folders.
 fn check_bucket(objects: &dyn Objects, report: &mut Report<'_>) -> Result<Vec<String>, Unavailable> {
-    let (folders, name) = (objects.folders()?, format!("doctor-{}", uuid::Uuid::new_v4()));
+    let folders = objects.folders()?;
+    let name = format!("doctor-{}", uuid::Uuid::new_v4());
     objects.put(&name, Bytes::from_static(PROBE))?;
     let read = objects.get(&name, Some(8..14));
     objects.delete(std::slice::from_ref(&name))?;

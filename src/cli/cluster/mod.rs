@@ -114,7 +114,8 @@ fn with_cache<T>(
         format!("{} cannot be created: {error}. Name a writable directory with --data-dir", dir.display())
     })?;
     remove_stale_caches(&config.data_dir);
-    let (clock, display) = (Clock::system(), Display::new(Clock::system()));
+    let clock = Clock::system();
+    let display = Display::new(Clock::system());
     let show = |progress: Progress<'_>| match progress {
         Progress::Stage(text) => display.stage(text),
         Progress::Bytes { doing, done, total } => display.share(doing, (done, total), &super::size::decimal(total)),

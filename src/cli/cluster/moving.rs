@@ -47,7 +47,8 @@ pub(crate) struct Export {
 
 impl Adopt {
     pub(super) fn run(&self, config: &Config) -> Result<String, String> {
-        let (root, label) = (self.dir.as_path(), self.dir.display());
+        let root = self.dir.as_path();
+        let label = self.dir.display();
         let failed = |error: io::Error| format!("{label}: {error}");
         verify::check_access(root).map_err(|error| error.to_string())?;
         let scratch = std::path::absolute(&config.data_dir).map_err(failed)?;
@@ -79,7 +80,8 @@ impl Adopt {
             let adopted = adopt(setup, &adoption, progress).map_err(|error| error.to_string())?;
             Ok((id, adopted, completeness))
         })?;
-        let (bytes, uploaded) = (size::decimal(adopted.bytes), size::decimal(adopted.bytes - adopted.reused_bytes));
+        let bytes = size::decimal(adopted.bytes);
+        let uploaded = size::decimal(adopted.bytes - adopted.reused_bytes);
         let next = if self.draft {
             "It is a draft, which no broker serves. Stop the single node, and adopt its directory without --draft."
                 .to_owned()

@@ -59,7 +59,8 @@ impl Member {
     fn of(member: Description) -> Self {
         let Description { node: node_id, leads: is_leader, position: group, release, format, condition, .. } = member;
         let Contact { rack, listeners, .. } = member.contact.unwrap_or_default();
-        let (state, lag_ms) = (condition.as_str(), condition.lag_ms);
+        let state = condition.as_str();
+        let lag_ms = condition.lag_ms;
         let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();
         Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses }
     }
@@ -90,7 +91,8 @@ struct Stored {
 }
 
 pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
-    let (back_ends, mut problems) = (BackEnds::of(&config.cluster)?, Vec::new());
+    let back_ends = BackEnds::of(&config.cluster)?;
+    let mut problems = Vec::new();
     let database = database(&mut *(back_ends.connect)());
     let (cluster_id, mut database) = noted(database, &mut problems).unzip();
     let folders = noted(back_ends.objects.folders(), &mut problems);
@@ -129,7 +131,8 @@ fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Opt
 
 fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unavailable> {
     let identity = journal.identity()?.ok_or_else(|| Unavailable::new("the database holds no cluster".to_owned()))?;
-    let (roster, bounds) = (journal.announce(None, false)?, journal.bounds()?);
+    let roster = journal.announce(None, false)?;
+    let bounds = journal.bounds()?;
     let members = Description::all(&roster);
     let database = Database {
         findings: [unfit_members(&members), differences(&members)].concat(),

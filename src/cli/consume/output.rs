@@ -111,7 +111,8 @@ impl Output {
             Registered::Unknown(error) => (None, usual, Some(format!("it is not decoded: {error}"))),
             Registered::Unwanted => (None, Undecoded::Raw, None),
         };
-        let (search, told) = (Search::new(search), String::new());
+        let search = Search::new(search);
+        let told = String::new();
         Ok(Self {
             form,
             registry,
@@ -139,7 +140,8 @@ impl Output {
     }
 
     fn print_now(&mut self, piece: &Piece, max_records: u64, printed: &mut Printed) -> Result<(), Stop> {
-        let (mut decoder, mut end) = (Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE), piece.offsets.end);
+        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut end = piece.offsets.end;
         'batches: for batch in &piece.batches {
             for record in decompress(batch, usize::MAX)?.records() {
                 let record = record.map_err(ClientError::from)?;
@@ -179,7 +181,8 @@ impl Output {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        let (mut out, text) = (io::stdout().lock(), std::mem::take(&mut self.text));
+        let mut out = io::stdout().lock();
+        let text = std::mem::take(&mut self.text);
         out.write_all(&text).and_then(|()| out.flush())
     }
 

@@ -36,7 +36,8 @@ pub(super) struct Printer<'a> {
 impl<'a> Printer<'a> {
     pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds, output: Output) -> Self {
         let group = args.group.as_deref().map(|name| Group::new(name, args.broker.timeout));
-        let (positions, remaining) = (bounds.starts.clone(), args.max_records.unwrap_or(u64::MAX));
+        let positions = bounds.starts.clone();
+        let remaining = args.max_records.unwrap_or(u64::MAX);
         Self {
             args,
             cluster,
@@ -149,10 +150,12 @@ impl<'a> Printer<'a> {
     /// Heartbeats go on while it writes, or a slow reader would cost the consumer its membership, and it would print the
     /// same records again and again. A transaction is printed whole, even beyond `--max-records`.
     async fn write(&mut self, piece: Piece) -> Result<(), Stop> {
-        let (part, grouping) = (piece.part.clone(), piece.grouping);
+        let part = piece.part.clone();
+        let grouping = piece.grouping;
         let max_records = if matches!(grouping, Grouping::In(_)) { u64::MAX } else { self.remaining };
         let output = self.output.take().ok_or_else(|| io::Error::other("an earlier write has failed"))?;
-        let (mut writing, mut heartbeat) = (output.print(piece, max_records), Ok(()));
+        let mut writing = output.print(piece, max_records);
+        let mut heartbeat = Ok(());
         let (output, printed, written) = loop {
             if let (Some(group), Ok(())) = (&mut self.group, &heartbeat) {
                 heartbeat = group.heartbeat_if_due(&mut self.cluster).await;
@@ -161,7 +164,8 @@ impl<'a> Printer<'a> {
                 break written.map_err(io::Error::other)?;
             }
         };
-        (self.output, self.remaining) = (Some(output), self.remaining.saturating_sub(printed.records));
+        self.output = Some(output);
+        self.remaining = self.remaining.saturating_sub(printed.records);
         if grouping == Grouping::None {
             self.group.iter_mut().for_each(|group| group.advance(&part, printed.next));
             self.positions.insert(part, printed.next);

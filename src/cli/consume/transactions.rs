@@ -49,8 +49,8 @@ impl Transactions {
         sort_by_key(&mut all, |(head, _)| head.header.base_offset);
         let mut ready = Vec::new();
         for (BatchHead { header, marker }, batch) in all {
-            let (key, offsets) =
-                ((part.clone(), header.producer_id), header.base_offset.max(from)..header.next_offset());
+            let key = (part.clone(), header.producer_id);
+            let offsets = header.base_offset.max(from)..header.next_offset();
             match (marker, ready.last_mut()) {
                 (Some(outcome), _) => ready.extend(self.end(key, Some((header.base_offset, outcome)))),
                 (None, _) if header.is_control() => {}
@@ -60,7 +60,8 @@ impl Transactions {
                     last.offsets.end = offsets.end;
                 }
                 (None, _) => {
-                    let (batches, grouping) = (vec![batch], Grouping::WithoutTransaction);
+                    let batches = vec![batch];
+                    let grouping = Grouping::WithoutTransaction;
                     ready.push(Ready::Kept(Piece { part: key.0, batches, offsets, grouping }));
                 }
             }
@@ -88,7 +89,8 @@ impl Transactions {
     }
 
     fn end(&mut self, key: (PartitionName, i64), marker: Option<(i64, Outcome)>) -> Option<Ready> {
-        let (Open { offsets, batches }, (part, producer_id)) = (self.open.remove(&key)?, key);
+        let Open { offsets, batches } = self.open.remove(&key)?;
+        let (part, producer_id) = key;
         self.room_bytes += batches.iter().flatten().map(Bytes::len).sum::<usize>();
         let state = match marker {
             Some((_, Outcome::Commit)) => "committed",

@@ -51,7 +51,8 @@ async fn share_an_id(workload: Arc<Workload>) -> Result<Infallible, ClientError>
     let mut ticks = every(Duration::from_secs(3));
     loop {
         ticks.tick().await;
-        let (here, there) = (pick(&workload.payments, 0), pick(&workload.payments, 1));
+        let here = pick(&workload.payments, 0);
+        let there = pick(&workload.payments, 1);
         let mut first = Producer::transactional(workload.connect(ID).await?, ID, TIMEOUT_MS).await?;
         first.send(&here, vec!["of the first".to_owned()]).await?;
         let mut second = Producer::transactional(workload.connect(ID).await?, ID, TIMEOUT_MS).await?;

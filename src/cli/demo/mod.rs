@@ -79,7 +79,8 @@ pub(crate) fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Demo
 }
 
 async fn run_load(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let workload = Arc::new(Workload::new(bootstrap));
     let mut tasks = JoinSet::new();
     shop::spawn_all(&workload, &mut tasks);

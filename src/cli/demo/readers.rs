@@ -52,7 +52,8 @@ async fn read_steadily(
         has_uncommitted |= consumer.advance(&reads);
         if has_uncommitted && committed.elapsed() >= Duration::from_secs(1) {
             consumer.commit().await?;
-            (committed, has_uncommitted) = (Instant::now(), false);
+            committed = Instant::now();
+            has_uncommitted = false;
         }
         // Fetching every record separately would keep a core busy.
         sleep(Duration::from_millis(100)).await;

@@ -117,7 +117,8 @@ async fn check_address(
         let list: Vec<String> = addresses.iter().map(|address| address.ip().to_string()).collect();
         report.ok(format!("{} is {}", at.host, list.join(", ")));
     }
-    let (mut first, mut failure) = (None, Vec::new());
+    let mut first = None;
+    let mut failure = Vec::new();
     for address in addresses {
         let began = Instant::now();
         match fetch_metadata(&at.host, address, security, report).await {

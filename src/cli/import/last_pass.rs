@@ -84,7 +84,8 @@ fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
     let mut found = Vec::new();
     for (PartitionName { topic, index }, copied) in &copier.copied {
         for open in &copied.open {
-            let (who, offset) = (producer(open.producer.id), open.first_offset);
+            let who = producer(open.producer.id);
+            let offset = open.first_offset;
             found.push(format!("{who} has an open transaction in {topic}-{index} from offset {offset}"));
         }
         if !copied.writers.is_empty() {

@@ -42,7 +42,8 @@ pub(super) struct Fetched(Vec<(Header, Bytes)>);
 impl Fetched {
     /// The error is a predicate about the partition.
     pub(super) fn split(mut bytes: Bytes) -> Result<Self, String> {
-        let (mut batches, mut reached) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut reached = 0;
         while let Some(magic) = bytes.get(MAGIC_AT) {
             if *magic < 2 {
                 return Err(
@@ -175,7 +176,9 @@ impl LogCopy {
     /// Appends batches that begin at the end or later, and then takes up all offsets below `until`. After an error the
     /// copy must be opened again.
     pub(super) fn append(&mut self, fetched: Fetched, until: Offset) -> Result<(), StoreError> {
-        let (mut batches, mut end, mut epoch) = (Vec::new(), self.end(), self.epoch());
+        let mut batches = Vec::new();
+        let mut end = self.end();
+        let mut epoch = self.epoch();
         for (header, batch) in fetched.0 {
             // Segments roll by the time of their first batch. This one is never the latest of its log.
             let timestamp = if end == 0 { header.max_timestamp.saturating_sub(1).max(-1) } else { -1 };
@@ -185,13 +188,16 @@ impl LogCopy {
                 true => with_epoch(&batch, header.base_offset, epoch),
                 false => batch,
             });
-            (end, epoch) = (header.next_offset(), epoch.max(header.leader_epoch));
+            end = header.next_offset();
+            epoch = epoch.max(header.leader_epoch);
         }
         fill(&mut batches, end..until, (epoch, -1))?;
         self.log.append(&batches, self.producers.now.wall_ms)?;
         for (header, batch) in batches.iter().filter_map(|batch| Some((Header::read(batch)?, batch))) {
             let aborted = self.producers.batch(&header, header.is_control().then_some(batch));
-            aborted.into_iter().for_each(|aborted| self.log.record_aborted(aborted));
+            if let Some(aborted) = aborted {
+                self.log.record_aborted(aborted);
+            }
         }
         Ok(())
     }

@@ -77,7 +77,8 @@ impl<'a> Copier<'a> {
         clock: Clock,
         timeout: Option<Duration>,
     ) -> Self {
-        let (display, (copied, refused_configs, bytes, progress)) = (Display::new(clock.clone()), Default::default());
+        let display = Display::new(clock.clone());
+        let (copied, refused_configs, bytes, progress) = Default::default();
         Self { source, target, selection, levels, clock, timeout, display, copied, refused_configs, bytes, progress }
     }
 
@@ -189,7 +190,8 @@ impl<'a> Copier<'a> {
         };
         let mut writers = self.copied.remove(part).map(|copied| copied.writers).unwrap_or_default();
         // When the copy was last known to be up to date.
-        let (mut fresh, mut restarts) = (self.target.fresh_wall_ms, 0);
+        let mut fresh = self.target.fresh_wall_ms;
+        let mut restarts = 0;
         loop {
             let now_ms = self.clock.now().wall_ms;
             let stop = match self.target.open_log(part, &settings, now_ms) {
@@ -198,7 +200,9 @@ impl<'a> Copier<'a> {
                     let copy = opened?;
                     fresh = if copy.end() == 0 { now_ms } else { fresh };
                     let (copy, stop) = self.extend(copy, (part, offsets, &settings), fresh, &mut writers).await?;
-                    let (offsets, epoch, open) = (offsets.start..copy.end(), copy.epoch(), copy.open_transactions());
+                    let offsets = offsets.start..copy.end();
+                    let epoch = copy.epoch();
+                    let open = copy.open_transactions();
                     self.target.close_log(part, copy)?;
                     let Some(stop) = stop else {
                         self.copied.insert(part.clone(), Copied { offsets, epoch, open, writers });
@@ -252,7 +256,8 @@ impl<'a> Copier<'a> {
                     "reading it took longer than the topic's delete.retention.ms, which may be raised",
                 );
             }
-            let (next, producers) = (fetched.end().unwrap_or(offsets.end), fetched.producers());
+            let next = fetched.end().unwrap_or(offsets.end);
+            let producers = fetched.producers();
             self.target.reserve_producer_id(producers.last().copied().unwrap_or(0))?;
             writers.extend(producers.into_iter().take(NAMED_PRODUCERS.saturating_sub(writers.len())));
             self.bytes += fetched.bytes();
@@ -260,7 +265,8 @@ impl<'a> Copier<'a> {
             let (written, more) = tokio::join!(written, fetch(&mut self.source, part, next..offsets.end));
             copy =
                 written.map_err(|_| Failure::Final("the thread that writes has ended with a panic".to_owned()))??;
-            (fetched, at) = (more?, next);
+            fetched = more?;
+            at = next;
             self.show_progress(offsets.end - at);
             if at < offsets.end && copy.unverified_bytes() >= RECOVERY_POINT_BYTES {
                 return Ok((copy, Some(Stop::RecoveryPoint)));

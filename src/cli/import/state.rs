@@ -127,7 +127,8 @@ impl State {
             described => described.map_err(Failure::needing(format!("DescribeConfigs on the group {name}")))?,
         };
         for setting in described.into_iter().filter(|setting| setting.source == SettingOrigin::Topic) {
-            let (key, value) = (setting.name, setting.value.unwrap_or_default());
+            let key = setting.name;
+            let value = setting.value.unwrap_or_default();
             let change = Alteration { key: key.clone(), op: AlterOp::Set(value.clone()) };
             match configs.altered(vec![change], &config.groups.config()) {
                 Ok(altered) => configs = altered,
@@ -205,7 +206,8 @@ impl State {
         }
         for details in self.transactions.iter().filter(|details| selection.has_transactional_id(&details.id)) {
             let TransactionDetails { producer, timeout_ms, .. } = *details;
-            let (state, updated_wall_ms) = (TxnState::Empty, wall_ms);
+            let state = TxnState::Empty;
+            let updated_wall_ms = wall_ms;
             let txn = Txn { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms, state, updated_wall_ms };
             rows.put(RowKey::Txn(details.id.as_str().into()), Some(RowValue::Txn(txn)));
         }

@@ -91,9 +91,11 @@ impl Target {
         let (mut meta, _, wal) = Meta::open(&disk, root, &topic_id_text(random_id()), wall_ms)?;
         journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
         let LoadedRows { topics, parts, id_counters: counters, .. } = meta.load()?;
-        let (catalog, parts, fresh_wall_ms) =
-            (Catalog::of(topics), parts.into_iter().collect(), time.parse().unwrap_or(0));
-        let (root, source_id) = (root.to_owned(), source_id.to_owned());
+        let catalog = Catalog::of(topics);
+        let parts = parts.into_iter().collect();
+        let fresh_wall_ms = time.parse().unwrap_or(0);
+        let root = root.to_owned();
+        let source_id = source_id.to_owned();
         Ok(Self { root, disk, meta, wal, source_id, fresh_wall_ms, catalog, parts, counters, _lock: lock })
     }
 
@@ -130,9 +132,11 @@ impl Target {
     ) -> Result<(), StoreError> {
         let before = self.catalog.topic(name);
         let (id, mut parts) = before.map_or((id.unwrap_or_else(random_id), Vec::new()), |it| (it.id, it.parts.clone()));
-        let (mut rows, mut counters) = (Rows::default(), self.counters);
+        let mut rows = Rows::default();
+        let mut counters = self.counters;
         for index in (0..).take(partitions).skip(parts.len()) {
-            let (part, row) = (PartitionId(counters.next_part), empty_row(id, index));
+            let part = PartitionId(counters.next_part);
+            let row = empty_row(id, index);
             rows.put(RowKey::Part(part), Some(RowValue::Part(row)));
             parts.push(part);
             counters.next_part += 1;
@@ -182,7 +186,8 @@ impl Target {
         log: &LogSettings,
         wall_ms: i64,
     ) -> Result<LogCopy, Failure> {
-        let ((part, mut row), dir) = (self.row(name)?, dir_of(name));
+        let (part, mut row) = self.row(name)?;
+        let dir = dir_of(name);
         let is_new = match dir_owner(&*self.disk, &dir)? {
             DirOwner::Absent | DirOwner::Unknown => true,
             DirOwner::Topic(owner) if owner == row.topic => false,

@@ -53,7 +53,9 @@ pub(super) async fn settings(
 /// A default of the source becomes the topic's own config if ours differs. Otherwise the first check of retention could
 /// delete what the source keeps for ever.
 pub(super) fn translate(described: &[Setting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
-    let (mut given, mut settings, mut refused) = (Vec::new(), TopicSettings::default(), Vec::new());
+    let mut given = Vec::new();
+    let mut settings = TopicSettings::default();
+    let mut refused = Vec::new();
     for Setting { name, value, source } in described {
         let is_own = *source == SettingOrigin::Topic;
         given.push((name.clone(), value.clone()));

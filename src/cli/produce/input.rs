@@ -115,7 +115,8 @@ struct Lines<'a> {
 impl Lines<'_> {
     /// Waits for one line, and then takes only those that have arrived.
     fn read_chunk(&mut self, records: &mut Vec<Record>) -> Result<Progress, String> {
-        let (mut line, mut bytes) = (Vec::new(), 0);
+        let mut line = Vec::new();
+        let mut bytes = 0;
         loop {
             line.clear();
             let read = self.reader.by_ref().take(MAX_LINE_BYTES as u64 + 1).read_until(b'\n', &mut line);

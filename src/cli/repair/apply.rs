@@ -40,7 +40,8 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect())?;
     let mut rows = Rows::default();
     for log in &plan.logs {
-        let (files, backup) = ((disk, log.dir.as_path()), plan.backup.zip(log.backup_dir.as_deref()));
+        let files = (disk, log.dir.as_path());
+        let backup = plan.backup.zip(log.backup_dir.as_deref());
         if log.plan.is_complete(plan.losses) {
             let damaged: Vec<PathBuf> = log.damage.iter().map(|finding| finding.path.clone()).collect();
             let point = log.plan.apply(files, &log.state, backup, &damaged)?;

@@ -144,7 +144,8 @@ fn open_backup(
     verify::check_access(backup)?;
     let lock = DirLock::take_shared(backup).map_err(|error| in_use(backup, &error))?;
     let disk = OsDisk::read_only(backup).map_err(|error| in_use(backup, &error))?;
-    let (label, ours) = (backup.display(), &found.boot.cluster_id);
+    let label = backup.display();
+    let ours = &found.boot.cluster_id;
     match verify::inspect_meta(backup, &disk, clock).map(|theirs| theirs.boot.cluster_id) {
         Ok(theirs) if theirs == *ours => Ok((Arc::new(disk), lock)),
         Ok(theirs) => Err(VerifyError::Failed(format!(

@@ -53,7 +53,8 @@ impl<'a> Plan<'a> {
         clock: &Clock,
     ) -> Result<Self, StoreError> {
         let losses = if flags.give_up { Losses::Accept } else { Losses::Refuse };
-        let (short, interrupted) = (short_segments(&**view, found)?, interrupted(&**view)?);
+        let short = short_segments(&**view, found)?;
+        let interrupted = interrupted(&**view)?;
         short.iter().try_for_each(|(dir, lengths)| repair::make_room(view, dir, lengths))?;
         let checker = Checker::new(view, found)?;
         let mut plan = Self { found, backup, losses, short, logs: Vec::new(), interrupted, other: Vec::new() };
@@ -116,7 +117,8 @@ impl<'a> Plan<'a> {
         clock: &Clock,
     ) -> Result<Vec<Finding>, StoreError> {
         let repaired: SortedSet<PartitionId> = self.complete().map(|log| log.id).collect();
-        let (checker, mut left) = (Checker::new(view, found)?, Vec::new());
+        let checker = Checker::new(view, found)?;
+        let mut left = Vec::new();
         let mut progress = checker.progress(clock);
         for part in checker.parts.iter().filter(|part| repaired.contains(&part.id)) {
             left.extend(only_damage(checker.check(part, &mut progress)?.findings));
@@ -157,7 +159,8 @@ fn short_segments(
     found: &InspectedMeta,
 ) -> Result<SortedMap<PathBuf, SortedMap<Offset, u64>>, StoreError> {
     let Ok(journal) = &found.journal else { return Ok(SortedMap::new()) };
-    let (mut needed, mut short) = (needed_lengths(disk, journal, &found.rows)?, SortedMap::new());
+    let mut needed = needed_lengths(disk, journal, &found.rows)?;
+    let mut short = SortedMap::new();
     for topic in &found.rows.topics {
         for (index, lengths) in topic.numbered_parts().filter_map(|(index, id)| Some((index, needed.remove(&id)?))) {
             let dir = stored_dir(disk, topic.name.as_str(), index)?;

@@ -49,7 +49,8 @@ pub(super) fn plan(plan: &Plan<'_>) -> String {
 }
 
 fn mend_line(plan: &Plan<'_>, log: &DamagedLog<'_>, Mend { place: (path, byte), offsets, kind }: &Mend) -> String {
-    let (place, named) = (format!("{} at byte {byte}", path.display()), offsets_text(offsets));
+    let place = format!("{} at byte {byte}", path.display());
+    let named = offsets_text(offsets);
     match kind {
         MendKind::InPlace if offsets.is_empty() => format!("put right: {place}: no offsets are missing"),
         MendKind::InPlace => format!("put right: {place}: {named}, from what is left of the batch"),
@@ -80,7 +81,8 @@ fn offsets_text(offsets: &Range<Offset>) -> String {
 
 fn incomplete_line(plan: &Plan<'_>, log: &DamagedLog<'_>, incomplete: &Incomplete) -> String {
     let Incomplete { producer_id, offset, outcome, is_certain } = *incomplete;
-    let (dir, writer) = (log.dir.display(), writer(plan, producer_id));
+    let dir = log.dir.display();
+    let writer = writer(plan, producer_id);
     let lost = if is_certain { "has lost records" } else { "may have lost records" };
     match outcome {
         Some(_) => format!("incomplete: {dir}: the committed transaction of {writer} at offset {offset} {lost}"),
@@ -100,7 +102,8 @@ fn writer(plan: &Plan<'_>, producer_id: i64) -> String {
 
 /// Returns the last line. It is an error if damage remains.
 pub(super) fn verdict(plan: &Plan<'_>, root: &Path, flags: &Repair) -> Result<String, String> {
-    let (root, repaired) = (root.display(), plan.complete().count());
+    let root = root.display();
+    let repaired = plan.complete().count();
     let partitions = |count: usize| format!("{count} partition{}", if count == 1 { "" } else { "s" });
     let done = match (repaired, flags.dry_run) {
         (0, _) if plan.logs.is_empty() && plan.other.is_empty() => return Ok(format!("{root}: nothing is damaged\n")),

@@ -91,7 +91,8 @@ pub(super) fn print_records(
         BrokerArgs { bootstrap: bootstrap.to_vec(), timeout: REQUEST_TIMEOUT, credentials: args.credentials.clone() };
     let heading = if args.json { String::new() } else { describe(txn) + "\n" };
     block_on(async {
-        let (mut cluster, output) = (broker.connect(REQUEST_TIMEOUT).await?, Output::new(form, registry, "")?);
+        let mut cluster = broker.connect(REQUEST_TIMEOUT).await?;
+        let output = Output::new(form, registry, "")?;
         match print(&mut cluster, output, &heading, txn).await {
             Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             printed => printed.map_err(|stop| stop.to_string()),
@@ -103,8 +104,8 @@ async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &W
     io::stdout().write_all(heading.as_bytes())?;
     let state = ["committed", "aborted"].into_iter().find(|state| *state == txn.state).unwrap_or("open");
     for written in &txn.partitions {
-        let (part, mut left) =
-            (PartitionName::new(&written.topic, written.partition), written.first_offset..written.last_offset + 1);
+        let part = PartitionName::new(&written.topic, written.partition);
+        let mut left = written.first_offset..written.last_offset + 1;
         let transaction =
             Transaction { producer_id: txn.producer_id, first_offset: left.start, marker_offset: None, state };
         let start = cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;

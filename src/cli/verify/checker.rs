@@ -46,7 +46,8 @@ impl<'a> Checker<'a> {
         let parts = (found.rows.topics.iter())
             .flat_map(|topic| topic.numbered_parts().map(move |(index, id)| (topic, id, index)))
             .map(|(topic, id, index)| {
-                let (row, dir) = (rows.get(&id).copied(), stored_dir(&**disk, topic.name.as_str(), index)?);
+                let row = rows.get(&id).copied();
+                let dir = stored_dir(&**disk, topic.name.as_str(), index)?;
                 Ok(StoredPartition { id, topic, row, dir, replayed: replayed.remove(&id).unwrap_or_default() })
             })
             .collect::<Result<_, StoreError>>()?;
@@ -110,7 +111,8 @@ impl<'a> Checker<'a> {
 
     /// Reports the directories that hold records but belong to no partition.
     pub(crate) fn unknown_dirs(&self) -> Result<Vec<Finding>, StoreError> {
-        let (disk, starts) = (&*self.disk, &self.found.boot.starts);
+        let disk = &*self.disk;
+        let starts = &self.found.boot.starts;
         let known: SortedSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect();
         let unknown =
             dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));

@@ -157,7 +157,8 @@ fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
     report.stopped_in_order = found.boot.clean;
     report.add(found.flaws.iter().map(|flaw| Finding::damage(PathBuf::from(META), None, flaw.clone())));
     let checker = Checker::new(&(Arc::clone(&overlay) as Arc<dyn Disk>), &found)?;
-    let (mut progress, elsewhere) = (checker.progress(&clock), report.damaged);
+    let mut progress = checker.progress(&clock);
+    let elsewhere = report.damaged;
     if root.join(REPAIR_UNFINISHED).exists() {
         report.add([Finding::damage(PathBuf::from(REPAIR_UNFINISHED), None, "a repair was interrupted")]);
     }

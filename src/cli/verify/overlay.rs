@@ -207,7 +207,8 @@ impl File for OverlayFile {
     }
 
     fn truncate(&self, size: u64) -> io::Result<()> {
-        let (grows, mut changes) = (size > self.size()?, self.changes.lock());
+        let grows = size > self.size()?;
+        let mut changes = self.changes.lock();
         let change = changes.entry(self.path.clone()).or_default();
         if grows {
             change.grown_to = size

@@ -62,7 +62,9 @@ impl Report {
             self.damaged = self.damaged.saturating_add(usize::from(damage));
             if self.found.len() < MAX_LISTED || damage && self.damaged == 1 {
                 let line = format!("{kind}: {finding}\n");
-                let (file, byte, what) = (finding.path.display().to_string(), finding.byte, finding.what);
+                let file = finding.path.display().to_string();
+                let byte = finding.byte;
+                let what = finding.what;
                 self.found.push(FindingView { file, byte, damage, line, what });
             }
         }

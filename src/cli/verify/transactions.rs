@@ -46,7 +46,8 @@ impl<'a> Transactions<'a> {
 
     /// Checks a transaction that has no marker in the log of `part`. Returns `None` if the coordinator has it open too.
     pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
-        let (producer, first) = (open.producer.id, open.first_offset);
+        let producer = open.producer.id;
+        let first = open.first_offset;
         // A decision's row can outlive the start of the producer's next transaction.
         let is_pending = |pending: &&PendingMarkers| {
             pending.marker.id == producer && pending.parts.get(&part).is_some_and(|marker| first < marker.sealed_end)

@@ -20,7 +20,8 @@ pub(crate) fn resolve(
     environment: &Environment,
     notes: &mut Vec<String>,
 ) -> Result<(), ConfigError> {
-    let (dir, dev_certs) = (&environment.dir, values.get::<bool>("tls.dev_certs")?);
+    let dir = &environment.dir;
+    let dev_certs = values.get::<bool>("tls.dev_certs")?;
     if key_pair(values, "tls")?.is_some() && dev_certs {
         return refuse("tls.cert_file and tls.dev_certs are both set: keep one of them");
     }

@@ -66,7 +66,9 @@ impl Access {
         credentials: impl IntoIterator<Item = (String, ScramMechanism, ScramCredential)>,
     ) -> Self {
         let mut access = Self::default();
-        acls.into_iter().for_each(|acl| access.insert_acl(Arc::new(acl)));
+        for acl in acls {
+            access.insert_acl(Arc::new(acl));
+        }
         for (user, mechanism, credential) in credentials {
             access.set_credential(&user, mechanism, Some(credential));
         }
@@ -129,7 +131,8 @@ impl Access {
 
     /// The ACLs that a filter has to be compared with: all of them, unless it names one resource.
     pub(super) fn candidates<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
-        let (resource, principal) = (filter.resource(), filter.principal.as_deref());
+        let resource = filter.resource();
+        let principal = filter.principal.as_deref();
         let order = move |acl: &Acl| {
             resource.map_or(std::cmp::Ordering::Equal, |resource| {
                 (acl.resource(), principal.map(|_| acl.principal.as_str())).cmp(&(resource, principal))

@@ -84,7 +84,8 @@ impl Permissions {
 impl Restricted {
     /// A prefixed resource stands for a name that has this prefix and continues in a way that no ACL mentions.
     fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        let (mut found, mut allowed) = (false, false);
+        let mut found = false;
+        let mut allowed = false;
         for pattern in self.access.patterns_matching(resource) {
             found = true;
             for acl in self.own_acls_on(pattern).filter(|acl| acl.covers_operation(operation)) {

@@ -41,7 +41,9 @@ impl AssignedBatch {
 
     /// The marker has its offset and leader epoch already.
     pub fn marker(marker: &[u8; MARKER_BYTES]) -> Self {
-        let (mut head, mut record, mut from) = ([0; _], [0; _], marker.as_slice());
+        let mut head = [0; _];
+        let mut record = [0; _];
+        let mut from = marker.as_slice();
         from.copy_to_slice(&mut head);
         from.copy_to_slice(&mut record);
         Self { head, records: Records::Marker(record) }

@@ -63,7 +63,8 @@ impl<'a> StoredRecord<'a> {
         record.byte()?;
         let timestamp = header.record_timestamp(varlong(&mut record)?);
         let offset = header.base_offset.saturating_add(varint(&mut record)?.into());
-        let (key, value) = (field(&mut record)?, field(&mut record)?);
+        let key = field(&mut record)?;
+        let value = field(&mut record)?;
         varint(&mut record)?;
         let headers = whole.get(record.taken()..).ok_or(RecordsError::Record)?;
         Ok(Self { offset, timestamp, key, value, size: whole.len(), headers })

@@ -228,7 +228,8 @@ impl ByteSource for Decompressed<'_> {
             let length = count.min(self.left());
             let end = self.at.saturating_add(length);
             take(self.window.get(self.at..end).ok_or(RecordsError::Record)?)?;
-            (self.at, count) = (end, count.saturating_sub(length));
+            self.at = end;
+            count = count.saturating_sub(length);
         }
         Ok(())
     }

@@ -149,7 +149,8 @@ fn unsigned<S: ByteSource>(source: &mut S, bits: u32) -> Result<u64, RecordsErro
     if first < 0x80 {
         return Ok(first);
     }
-    let (mut byte, mut shift) = (u64::from(source.byte()?), 7_u32);
+    let mut byte = u64::from(source.byte()?);
+    let mut shift = 7_u32;
     let mut value = first & 0x7f;
     while byte >= 0x80 {
         value |= (byte & 0x7f).wrapping_shl(shift);

@@ -28,7 +28,8 @@ pub fn front(header: &Header) -> [u8; FRONT_BYTES] {
 /// result, and all of a marker, but records need a second source.
 pub fn unflip(batch: &[u8]) -> Option<Vec<u8>> {
     let stored = u32::from_be_bytes(field(batch, FRONT_BYTES)?);
-    let (found, mut mended) = (checksum(batch), batch.to_vec());
+    let found = checksum(batch);
+    let mut mended = batch.to_vec();
     if (stored ^ found).count_ones() <= 1 {
         put(&mut mended, FRONT_BYTES, &found.to_be_bytes());
         return Some(mended);

@@ -206,7 +206,8 @@ fn copy(
     shift_ms: i64,
     to: &mut impl Write,
 ) -> Result<(), Stopped> {
-    let (mut length, mut fields) = (Vec::new(), Vec::new());
+    let mut length = Vec::new();
+    let mut fields = Vec::new();
     for index in 0..survivors.records {
         let front = RecordFront::read(source)?;
         let left = front.left(source)?;

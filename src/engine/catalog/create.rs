@@ -187,7 +187,8 @@ struct TakenNames {
 impl TakenNames {
     /// Reserves a name, unless it collides with an earlier one (M-225).
     fn take(&mut self, name: &str, case: Case) -> Result<(), CatalogError> {
-        let (other, lowered) = ("another topic of this request", name.to_ascii_lowercase());
+        let other = "another topic of this request";
+        let lowered = name.to_ascii_lowercase();
         if case == Case::Ignored && self.lowered.contains(&lowered) {
             return Err(confused(name, other));
         }

@@ -62,9 +62,12 @@ impl DeclarationPlan {
         }
         let mut keys = Vec::new();
         for (key, value) in &spec.configs {
-            let (was, declared) = (topic.settings.get(key), value.clone().unwrap_or_default());
+            let was = topic.settings.get(key);
+            let declared = value.clone().unwrap_or_default();
             if was != Some(&*declared) {
-                let (topic, key, was) = (topic.name.clone(), key.clone(), was.map(str::to_owned));
+                let topic = topic.name.clone();
+                let key = key.clone();
+                let was = was.map(str::to_owned);
                 keys.push((key.clone(), ChangeConfigs::SET, value.clone()));
                 self.differences.push(Difference::Setting { topic, key, was, declared });
             }

@@ -330,11 +330,13 @@ fn describe_broker_key(key: &BrokerKey, defaults: &Defaults) -> Option<ConfigEnt
         _ => None,
     };
     if let Some(number) = actual {
-        let (name, value) = (key.name.to_owned(), number.to_string());
+        let name = key.name.to_owned();
+        let value = number.to_string();
         synonyms = vec![Synonym { name, value, source: ConfigSource::StaticBroker }];
     }
     if let Some(default) = key.default {
-        let (name, value) = (key.name.to_owned(), default.to_owned());
+        let name = key.name.to_owned();
+        let value = default.to_owned();
         synonyms.push(Synonym { name, value, source: ConfigSource::Default });
     }
     if synonyms.is_empty() {

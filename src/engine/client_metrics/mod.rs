@@ -66,7 +66,8 @@ impl Subscriptions {
     }
 
     pub fn requested(&self, client: &ClientInstance) -> Requested {
-        let (mut metrics, mut interval_ms) = (SortedSet::new(), DEFAULT_INTERVAL_MS);
+        let mut metrics = SortedSet::new();
+        let mut interval_ms = DEFAULT_INTERVAL_MS;
         for subscription in self.0.values().filter(|subscription| subscription.matches(client)) {
             metrics.extend(subscription.metrics());
             interval_ms = interval_ms.min(subscription.interval_ms());

@@ -104,7 +104,9 @@ impl Compaction {
             Some(lag_ms) => times.first_ms(at).map(|first_ms| now_ms.saturating_sub(first_ms) > lag_ms),
             None => Ok(false),
         };
-        let (mut need, mut all_bytes, mut is_late) = (Need::default(), 0_u64, false);
+        let mut need = Need::default();
+        let mut all_bytes = 0_u64;
+        let mut is_late = false;
         for (at, segment) in sealed.iter().enumerate().take_while(|(_, segment)| segment.end <= stable) {
             if segment.end > progress.clean_end {
                 if self.min_lag_ms > 0 && now_ms.saturating_sub(times.newest_ms(at)?) < self.min_lag_ms {

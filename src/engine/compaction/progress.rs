@@ -29,7 +29,10 @@ impl Progress {
     pub fn from_text(text: &str) -> Option<Self> {
         let mut fields = text.lines().nth(1)?.split(' ');
         let mut next = || fields.next().and_then(|field| field.parse::<i64>().ok());
-        let (gaps_end, clean_end, goal_end, horizon_ms) = (next()?, next()?, next()?, next()?);
+        let gaps_end = next()?;
+        let clean_end = next()?;
+        let goal_end = next()?;
+        let horizon_ms = next()?;
         let progress = Self { gaps_end, clean_end, goal_end, horizon_ms: Some(horizon_ms).filter(|ms| *ms >= 0) };
         (progress.to_text() == text).then_some(progress)
     }

@@ -107,7 +107,8 @@ impl Sieve {
     /// A record without a key stays. It was written before the topic was compacted, and nothing can replace it (C-78).
     fn records(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
         let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
-        let (mut survivors, mut has_tombstone) = (Survivors::default(), false);
+        let mut survivors = Survivors::default();
+        let mut has_tombstone = false;
         let mut numbers = place.first_record.into_iter().flat_map(|first| first..);
         each_record(batch, header, |record| {
             let is_superseded = numbers.next().is_some_and(|number| rules.superseded.contains(number));

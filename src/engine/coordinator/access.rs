@@ -86,7 +86,8 @@ impl CoordinatorState {
 
     fn check_credential(&self, change: &CredentialChange) -> Result<(), AccessError> {
         change.check()?;
-        let (access, limit) = (self.access(), self.limits.users);
+        let access = self.access();
+        let limit = self.limits.users;
         if change.credential.is_none() && access.credential(&change.user, change.mechanism).is_none() {
             return Err((Refusal::ResourceNotFound, "The user has no such credential.".to_owned()));
         }

@@ -73,7 +73,8 @@ impl CoordinatorState {
             }
             known => (known.and_then(|known| known.takeover.clone()), ClientRowState::InMemory),
         };
-        let (client, seen_wall_ms) = (Arc::clone(client), now.wall_ms);
+        let client = Arc::clone(client);
+        let seen_wall_ms = now.wall_ms;
         self.put_client(id, LastClient { client, seen_wall_ms, owns_id: true, takeover, row_state });
     }
 

@@ -60,7 +60,8 @@ impl CoordinatorState {
     pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<Owed> {
         let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.owing.range((from, Bound::Unbounded)).find_map(|key| {
-            let (window, (topic, partition)) = (self.windows.get(key)?, self.catalog().part(key.1)?);
+            let window = self.windows.get(key)?;
+            let (topic, partition) = self.catalog().part(key.1)?;
             let mut room = self.portions().letters_per_batch;
             let within = |run: DeadRun| {
                 let end = run.offsets.end.min(run.offsets.start.saturating_add(room));

@@ -25,7 +25,8 @@ impl CoordinatorState {
             Change::All(_) => Arc::default(),
         };
         let after = Arc::new(base.altered(change.alterations()?, broker)?);
-        let (limit, is_empty) = (self.limits.groups, after.configs().is_empty());
+        let limit = self.limits.groups;
+        let is_empty = after.configs().is_empty();
         if before.configs().is_empty() && !is_empty && limit > 0 && self.group_configs.has_at_least(limit) {
             let message = "As many groups have configs as groups.max_groups allows.".to_owned();
             return Err(CatalogError { refusal: Refusal::PolicyViolation, message });

@@ -67,10 +67,8 @@ impl Usage {
 
     /// Counts a transactional id that was added, changed or removed.
     pub(super) fn change_txn(&mut self, id: &TransactionalId, before: Option<&Txn>, after: Option<&Txn>) {
-        let ([id_before, id_after], [open_before, open_after]) = (
-            [before, after].map(|txn| txn.map_or(0, |_| id_bytes(id))),
-            [before, after].map(|txn| txn.map_or(0, |txn| open_bytes(id, txn))),
-        );
+        let [id_before, id_after] = [before, after].map(|txn| txn.map_or(0, |_| id_bytes(id)));
+        let [open_before, open_after] = [before, after].map(|txn| txn.map_or(0, |txn| open_bytes(id, txn)));
         self.change(StateKind::TransactionalIds, id_before, id_after);
         self.change(StateKind::OpenTransactions, open_before, open_after);
     }
@@ -134,7 +132,8 @@ impl CoordinatorState {
     /// # Errors
     /// `PolicyViolation`.
     pub(super) fn admit(&mut self, kind: StateKind, bytes: usize, name: &str) -> Result<(), Refusal> {
-        let (limit, own) = (self.limits.state_bytes, self.used(kind).saturating_add(bytes));
+        let limit = self.limits.state_bytes;
+        let own = self.used(kind).saturating_add(bytes);
         let fits = || {
             own <= limit / 12 || own <= self.most_of_a_kind() && own.saturating_add(self.stored_beside(kind)) <= limit
         };
@@ -143,7 +142,8 @@ impl CoordinatorState {
 
     /// Allows a transaction to grow. A quarter of the memory for open transactions is left to small ones.
     pub(super) fn admit_open(&mut self, id: &TransactionalId, bytes: usize) -> Result<(), Refusal> {
-        let (kind, limit) = (StateKind::OpenTransactions, self.limits.state_bytes);
+        let kind = StateKind::OpenTransactions;
+        let limit = self.limits.state_bytes;
         let own = || self.txns.get(id).map_or(0, |txn| open_bytes(id, txn)).saturating_add(bytes);
         let all = self.used(kind).saturating_add(bytes);
         let fits = limit == 0 || bytes == 0 || all <= limit / 4 || all <= limit / 3 && own() <= SMALL_TRANSACTION_BYTES;

@@ -27,7 +27,8 @@ impl CoordinatorState {
     }
 
     fn alter_quota(&mut self, entity: Entity, change: &QuotaChange, validate_only: bool) -> AlteredQuota {
-        let (quotas, none) = (&self.access().quotas, Rates::default());
+        let quotas = &self.access().quotas;
+        let none = Rates::default();
         let before = quotas.rates(&entity);
         let rates = change.applied_to(before, false)?;
         if before == none && rates != none && quotas.len() >= MAX_ENTITIES {

@@ -77,7 +77,9 @@ impl CoordinatorState {
             coordinator.parts.put(part, row);
         }
         coordinator.load_groups(loaded.groups, loaded.members, groups, now);
-        loaded.group_configs.into_iter().for_each(|(id, configs)| coordinator.group_configs.put(id, configs));
+        for (id, configs) in loaded.group_configs {
+            coordinator.group_configs.put(id, configs);
+        }
         coordinator.load_windows(loaded.windows, now);
         for (key, committed) in loaded.offsets {
             coordinator.advance_order_past(committed.order);

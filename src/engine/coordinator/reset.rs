@@ -56,9 +56,13 @@ impl CoordinatorState {
         }
         // A pending offset of a removed group must not become visible later.
         let masked: Vec<_> = self.masks.iter().map(|(key, _)| key.clone()).collect();
-        masked.into_iter().for_each(|key| self.masks.remove(key));
+        for key in masked {
+            self.masks.remove(key);
+        }
         let pending: Vec<_> = self.pending.iter().map(|(key, _)| key.clone()).collect();
-        pending.into_iter().for_each(|key| self.pending.remove(key));
+        for key in pending {
+            self.pending.remove(key);
+        }
         let groups: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         for id in &groups {
             self.remove_group(id);

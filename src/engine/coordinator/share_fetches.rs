@@ -204,13 +204,16 @@ impl CoordinatorState {
         turn: &mut ShareTurn<'_>,
     ) -> Vec<Vec<Acquired>> {
         let (group, member) = &ticket.key;
-        let (settings, has_session) = (self.group_settings(group, turn.broker), self.session_of(ticket).is_some());
+        let settings = self.group_settings(group, turn.broker);
+        let has_session = self.session_of(ticket).is_some();
         let acquire = |(part, offer): &(PartitionId, Offer)| {
             let key = (group.clone(), *part);
             let Some(known) = self.windows.get(&key).filter(|_| has_session) else { return Vec::new() };
-            let (start, mut offer) = (known.start(), Cow::Borrowed(offer));
+            let start = known.start();
+            let mut offer = Cow::Borrowed(offer);
             let (window, acquired) = loop {
-                let (mut window, mut left) = (known.clone(), allowance);
+                let mut window = known.clone();
+                let mut left = allowance;
                 let acquired = window.acquire(&offer, member, &mut left, &settings, turn.now);
                 let is_least = offer.batches.len() <= 1;
                 // A window can shrink only by having its records delivered, so one without locks always gets a batch.

@@ -28,8 +28,8 @@ pub(super) enum Growth {
 impl CoordinatorState {
     /// Replaces or removes a window in memory.
     pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<Window>) {
-        let (before, after) =
-            (self.windows.get(&key).map_or(0, Window::fragments), window.as_ref().map_or(0, Window::fragments));
+        let before = self.windows.get(&key).map_or(0, Window::fragments);
+        let after = window.as_ref().map_or(0, Window::fragments);
         for owner in [None, Some(key.0.clone())].into_iter().filter(|_| before != after) {
             match self.fragments_of(&owner).saturating_sub(before).saturating_add(after) {
                 0 => self.fragments.remove(owner),

@@ -54,7 +54,8 @@ impl CoordinatorState {
         for (group, part) in std::mem::take(&mut self.wakeups.changed) {
             let settings = self.group_settings(&group, broker);
             let sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == group);
-            let (mut outdated, mut position) = (Vec::new(), None);
+            let mut outdated = Vec::new();
+            let mut position = None;
             for (key, session) in sessions {
                 let Some(Parked { to, seen }) = &session.parked else { continue };
                 let is_current = match part {
@@ -68,7 +69,9 @@ impl CoordinatorState {
                     outdated.push((key.clone(), ShareSession { parked: None, ..session.clone() }));
                 }
             }
-            outdated.into_iter().for_each(|(key, session)| self.share_sessions.put(key, session));
+            for (key, session) in outdated {
+                self.share_sessions.put(key, session);
+            }
         }
         woken
     }

@@ -78,7 +78,9 @@ impl CoordinatorState {
         keys.iter().for_each(|key| self.remove_window(key.clone()));
         keys.retain(|key| self.offsets.get(key).is_some() || self.is_pending(key));
         self.remove_offsets(keys);
-        gone.into_iter().for_each(|part| self.remove_part(part));
+        for part in gone {
+            self.remove_part(part);
+        }
         for topic in topics {
             self.rows.put(RowKey::Topic(topic.id), None);
             self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));

@@ -152,7 +152,8 @@ impl CoordinatorState {
         self.admit_open(id, growth)?;
         let open = next.as_ref().unwrap_or(&txn).ongoing();
         let (number, started_wall_ms) = open.map_or((0, now.wall_ms), |open| (open.number, open.started_wall_ms));
-        let (mut parts, mut first_ever) = (SmallVec::new(), Vec::new());
+        let mut parts = SmallVec::new();
+        let mut first_ever = Vec::new();
         for part in addition.parts().copied().filter(is_new) {
             parts.push(part);
             if self.flag_transactional(part) {
@@ -319,8 +320,8 @@ impl CoordinatorState {
     ) -> Result<Option<u64>, Refusal> {
         let outcome = resolution.outcome;
         let txn = self.txn(id)?;
-        let (before, ended) =
-            (txn.producer.id, end(txn, number, resolution, self.id_counters().next_producer_id, now)?);
+        let before = txn.producer.id;
+        let ended = end(txn, number, resolution, self.id_counters().next_producer_id, now)?;
         if ended.next.producer.id != ended.marker.id {
             self.allocate_producer_id();
         }
@@ -350,7 +351,8 @@ impl CoordinatorState {
         }
         let decision_id = self.next_order();
         let marker = ended.marker;
-        let (since_mono_ms, decided_wall_ms) = (now.mono_ms, now.wall_ms);
+        let since_mono_ms = now.mono_ms;
+        let decided_wall_ms = now.wall_ms;
         let decision =
             PendingMarkers { id: id.clone(), number, marker, outcome, parts, offsets, since_mono_ms, decided_wall_ms };
         self.rows.put(RowKey::PendingMarkers(decision_id), Some(RowValue::PendingMarkers(decision.clone())));
@@ -442,7 +444,8 @@ impl CoordinatorState {
         if !decision.is_complete() || self.completing.get(&decision.id) != Some(&decision_id) {
             return false;
         }
-        let (id, offsets) = (decision.id.clone(), decision.offsets.clone());
+        let id = decision.id.clone();
+        let offsets = decision.offsets.clone();
         for (key, committed) in &offsets {
             self.publish_offset(key, committed);
         }

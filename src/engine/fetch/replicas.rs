@@ -71,9 +71,10 @@ impl SentAway {
     /// Returns whether the partitions of one request that belong on followers are sent there.
     pub fn redirects(&mut self, parts: &[Elsewhere], mono_ms: i64) -> bool {
         let bit = |it: &Elsewhere| 1_u128.rotate_left(u32::try_from(it.part.0.rem_euclid(128)).unwrap_or(0));
-        let (bits, away_ms) =
-            (parts.iter().map(bit).fold(0, |all, one| all | one), mono_ms.saturating_sub(self.sent_mono_ms));
-        let (has_come_back, is_soon) = (self.bits & bits != 0, away_ms < SOON_MS);
+        let bits = parts.iter().map(bit).fold(0, |all, one| all | one);
+        let away_ms = mono_ms.saturating_sub(self.sent_mono_ms);
+        let has_come_back = self.bits & bits != 0;
+        let is_soon = away_ms < SOON_MS;
         let back = parts.iter().find(|it| self.witness.is_some_and(|(part, _)| part == it.part));
         let then = self.witness.take_if(|_| back.is_some());
         if !is_soon && back.is_some_and(|it| it.has_records && then == Some((it.part, it.offset))) {
@@ -87,7 +88,8 @@ impl SentAway {
             self.spared = Some((mono_ms, doubled.unwrap_or(SPARED_MS)));
             return false;
         }
-        (self.bits, self.sent_mono_ms) = (self.bits | bits, mono_ms);
+        self.bits = self.bits | bits;
+        self.sent_mono_ms = mono_ms;
         self.witness = parts.iter().max_by_key(|it| it.has_records).map(|it| (it.part, it.offset));
         true
     }

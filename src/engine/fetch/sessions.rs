@@ -114,7 +114,8 @@ impl FetchSessionCache {
         now_ms: i64,
         mut random_id: impl FnMut() -> i32,
     ) -> i32 {
-        let (partitions, bytes) = (session.len(), session.bytes());
+        let partitions = session.len();
+        let bytes = session.bytes();
         if !self.evict_to_fit(partitions, bytes, 1, now_ms) {
             return 0;
         }
@@ -136,16 +137,20 @@ impl FetchSessionCache {
     pub fn release(&mut self, loan: SessionLoan, now_ms: i64) -> i32 {
         let SessionLoan { id, session, number } = loan;
         let Some(cached) = self.sessions.get_mut(&id).filter(|cached| cached.is_lent_as(number)) else { return 0 };
-        let (partitions, bytes) = (session.len(), session.bytes());
+        let partitions = session.len();
+        let bytes = session.bytes();
         // The session's old size must not count against its new one, and it must not evict itself.
         self.bytes = self.bytes.saturating_sub(std::mem::take(&mut cached.bytes));
-        (cached.partitions, cached.used_ms) = (usize::MAX, now_ms);
+        cached.partitions = usize::MAX;
+        cached.used_ms = now_ms;
         if session.is_empty() || !self.evict_to_fit(partitions, bytes, 0, now_ms) {
             self.sessions.remove(&id);
             return 0;
         }
         let Some(cached) = self.sessions.get_mut(&id) else { return 0 };
-        (cached.partitions, cached.bytes, cached.slot) = (partitions, bytes, SessionSlot::Idle(session));
+        cached.partitions = partitions;
+        cached.bytes = bytes;
+        cached.slot = SessionSlot::Idle(session);
         self.bytes = self.bytes.saturating_add(bytes);
         id
     }
@@ -171,10 +176,12 @@ impl FetchSessionCache {
         }
         // Nothing is evicted until it is certain that enough can be freed.
         let mut victims = SortedSet::new();
-        let (mut count, mut used_bytes) = (self.sessions.len(), self.bytes);
+        let mut count = self.sessions.len();
+        let mut used_bytes = self.bytes;
         while count.saturating_add(slots) > max_slots || used_bytes.saturating_add(bytes) > max_bytes {
             let Some((id, frees)) = self.eviction_candidate(partitions, now_ms, &victims) else { return false };
-            (count, used_bytes) = (count.saturating_sub(1), used_bytes.saturating_sub(frees));
+            count = count.saturating_sub(1);
+            used_bytes = used_bytes.saturating_sub(frees);
             victims.insert(id);
         }
         for id in victims {

@@ -42,11 +42,13 @@ impl MemberDescription {
     /// leader, so no count in them is trusted.
     pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
         let mut reader = Reader::new(&self.assignment);
-        let (_version, topics) = (reader.i16()?, reader.count()?);
+        let _version = reader.i16()?;
+        let topics = reader.count()?;
         let mut assigned = Vec::new();
         for _ in 0..topics {
             let length = u16::from_be_bytes(reader.array()?);
-            let (name, count) = (reader.take(length.into())?, reader.count()?);
+            let name = reader.take(length.into())?;
+            let count = reader.count()?;
             let partitions = reader.take(count.checked_mul(4)?)?;
             if !partitions.is_empty() {
                 let partitions = partitions.as_chunks().0.iter().copied().map(i32::from_be_bytes);

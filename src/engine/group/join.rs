@@ -223,7 +223,8 @@ impl GroupStep {
         let until_ms = now.mono_ms.saturating_add(delay_ms);
         let rest_ms = self.next.roster.rebalance_timeout_ms().saturating_sub(delay_ms).max(0);
         let wait = JoinWait::Initial { until_ms, delay_ms, rest_ms, grew: false };
-        let (parked, newcomers) = (Parked::default(), MemberSet::default());
+        let parked = Parked::default();
+        let newcomers = MemberSet::default();
         self.next.state = State::Preparing(Preparing { wait, leader: None, parked, newcomers });
     }
 
@@ -243,7 +244,8 @@ impl GroupStep {
             self.reply(reply, response);
             return;
         }
-        let (join_order, assignment) = (member.join_order, member.assignment.clone());
+        let join_order = member.join_order;
+        let assignment = member.assignment.clone();
         let mut updated = member_of(join, join.member.clone(), join_order, assignment);
         updated.instance.clone_from(&member.instance);
         self.next.roster.put(updated);

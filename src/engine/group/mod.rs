@@ -342,7 +342,8 @@ impl GroupStep {
                 members: group.roster.shared(),
             },
         };
-        let (generation, protocol_type) = (group.generation, group.protocol_type.clone());
+        let generation = group.generation;
+        let protocol_type = group.protocol_type.clone();
         group.row = Arc::new(GroupRow { generation, protocol_type, state });
         group.row_bytes = group.roster.bytes();
         self.row_changed = true;

@@ -148,6 +148,7 @@ pub(super) fn claims_nothing(claim: &MemberClaim) -> bool {
 /// Parses the prefix that all versions of a consumer subscription share (G-1502): a version and an array of topics.
 fn subscribed_topics(metadata: &[u8]) -> Option<Vec<TopicName>> {
     let mut reader = Reader::new(metadata);
-    let (_version, count) = (reader.i16()?, reader.count()?);
+    let _version = reader.i16()?;
+    let count = reader.count()?;
     (0..count).map(|_| reader.short_text().map(TopicName::from)).collect()
 }

@@ -69,7 +69,8 @@ impl GroupStep {
         let State::Completing(completing) = &self.next.state else {
             return;
         };
-        let (elected, barrier) = (completing.elected.clone(), completing.barrier.clone());
+        let elected = completing.elected.clone();
+        let barrier = completing.barrier.clone();
         let parked = self.unpark_all();
         self.next.state = State::Stable(Stable { elected, barrier });
         self.next.roster.assign(&sync.assignments);

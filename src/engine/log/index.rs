@@ -141,7 +141,8 @@ impl Aborted {
 
 /// Like `slice::partition_point` over `0..count`, with a predicate that can fail.
 pub fn partition_point<E>(count: u64, mut holds: impl FnMut(u64) -> Result<bool, E>) -> Result<u64, E> {
-    let (mut low, mut high) = (0_u64, count);
+    let mut low = 0_u64;
+    let mut high = count;
     while low < high {
         let middle = low.midpoint(high);
         if holds(middle)? {

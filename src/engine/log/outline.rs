@@ -20,7 +20,8 @@ impl BatchHead {
         if self.header.is_control() {
             return 0;
         }
-        let (from, to) = (self.header.base_offset.max(range.start), self.header.next_offset().min(range.end));
+        let from = self.header.base_offset.max(range.start);
+        let to = self.header.next_offset().min(range.end);
         to.saturating_sub(from).min(self.header.count.into()).max(0)
     }
 
@@ -73,7 +74,8 @@ pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
         let header = &head.header;
         let Some(producer) = header.producer() else { continue };
         let records = head.records_in(&(0..Offset::MAX));
-        let (last_offset, marker) = (header.last_offset(), head.marker.map(|outcome| (outcome, header.max_timestamp)));
+        let last_offset = header.last_offset();
+        let marker = head.marker.map(|outcome| (outcome, header.max_timestamp));
         match newest.get(&producer.id).and_then(|at| all.get_mut(*at)) {
             Some(open) if open.marker.is_none() => {
                 *open = TxnExtent { records: open.records.saturating_add(records), last_offset, marker, ..*open };
@@ -81,7 +83,8 @@ pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
             earlier => {
                 // Sequence 0 is the first batch of an epoch, and no transaction spans two epochs.
                 let has_start = from_zero || earlier.is_some() || header.base_sequence == 0;
-                let (first_offset, first_timestamp) = (header.base_offset, header.first_timestamp());
+                let first_offset = header.base_offset;
+                let first_timestamp = header.first_timestamp();
                 newest.insert(producer.id, all.len());
                 all.push(TxnExtent {
                     producer,

@@ -190,7 +190,8 @@ impl SegmentStats {
         if batch.max_timestamp > self.largest.map_or(-1, |(timestamp, _)| timestamp) {
             next.largest = Some((batch.max_timestamp, batch.last_offset()));
         }
-        let (mut offset, mut time) = (None, None);
+        let mut offset = None;
+        let mut time = None;
         if self.since_entry > u64::from(interval) {
             offset = self.offset_entry(batch);
             time = next.closing_entry();

@@ -81,7 +81,8 @@ impl Partition {
         self.log_end = self.log_end.max(header.next_offset());
         // A marker that compaction has emptied, or one of an unknown type, ends nothing (T-403, T-714).
         let marker = control.and_then(marker::read)?;
-        let (producer, outcome) = (header.producer()?, marker.outcome?);
+        let producer = header.producer()?;
+        let outcome = marker.outcome?;
         let closes = self.end_transaction(producer, outcome, marker.coordinator_epoch, now);
         self.aborted_by(outcome, producer.id, closes, header.base_offset)
     }

@@ -97,7 +97,8 @@ impl ProducerEntry {
         if header.producer_epoch != self.epoch {
             return None;
         }
-        let (base, last) = (header.base_sequence, header.last_sequence());
+        let base = header.base_sequence;
+        let last = header.last_sequence();
         self.recent.iter().find(|batch| batch.last_sequence == last && batch.base_sequence() == base)
     }
 }

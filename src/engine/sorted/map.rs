@@ -281,7 +281,8 @@ impl<K, V> SortedMap<K, V> {
     }
 
     fn between(&self, from: Position, to: Position) -> Range<'_, K, V> {
-        let (first, to) = (self.chunk(from.chunk), to.max(from));
+        let first = self.chunk(from.chunk);
+        let to = to.max(from);
         if from.chunk == to.chunk {
             let front = first[from.at..to.at].iter();
             return Range { front, middle: slice::Iter::default(), back: slice::Iter::default() };
@@ -321,7 +322,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     {
         // A key that owns memory is costly to compare, so its search ends at the first match.
         if const { mem::needs_drop::<K>() } {
-            let (mut low, mut high) = (0, entries.len());
+            let mut low = 0;
+            let mut high = entries.len();
             while low < high {
                 let middle = low.wrapping_add(high) / 2;
                 match entries[middle].0.borrow().cmp(key) {
@@ -345,7 +347,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (mut chunk, mut end) = (0, self.earlier.len());
+        let mut chunk = 0;
+        let mut end = self.earlier.len();
         while chunk < end {
             let middle = chunk.midpoint(end);
             match self.earlier[middle].last() {

@@ -6,7 +6,9 @@ use std::cmp::Ordering;
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     let pair = |one, other| items.get(one).zip(items.get(other));
     let swaps = swaps(items.len(), &|one, other| pair(one, other).map_or(Ordering::Equal, |(a, b)| compare(a, b)));
-    swaps.into_iter().for_each(|(one, other)| items.swap(one, other));
+    for (one, other) in swaps {
+        items.swap(one, other);
+    }
 }
 
 pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
@@ -15,7 +17,8 @@ pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
 
 /// Returns the swaps that sort the positions below `count`.
 fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
-    let (mut sources, mut swaps): (Vec<usize>, _) = ((0..count).collect(), Vec::new());
+    let mut sources: Vec<usize> = (0..count).collect();
+    let mut swaps: _ = Vec::new();
     sources.sort_by(|one, other| compare(*one, *other));
     for first in 0..count {
         // A position that has its item becomes its own source, so each cycle is walked once.

@@ -93,7 +93,8 @@ pub struct CutSegment {
 impl BackupStep {
     /// Parses the last path segment and the query string.
     fn of(name: &str, query: Query<'_>) -> Result<Self, String> {
-        let (mut backup, mut meta_copied) = (None, false);
+        let mut backup = None;
+        let mut meta_copied = false;
         for Parameter { name: parameter, written } in query.0 {
             let value = written.unwrap_or_default();
             match parameter {
@@ -131,7 +132,8 @@ async fn execute(call: Call) -> RouteResult {
     match step {
         BackupStep::Begin => {
             let snapshot = ops.broker.begin_backup().await.map_err(backup_error)?;
-            let (backup, pause_ms) = (snapshot.number, snapshot.pause.as_secs_f64() * 1_000.0);
+            let backup = snapshot.number;
+            let pause_ms = snapshot.pause.as_secs_f64() * 1_000.0;
             tracing::info!(backup, ?operator, address, pause_ms, "a backup begins");
             match ops.describe_snapshot(snapshot) {
                 Ok(start) => ok(&start),

@@ -84,7 +84,8 @@ pub struct DataPoint {
 impl ReportingClient {
     fn of(report: &Report) -> Self {
         let client = &report.client;
-        let (host, port) = (&client.source_address, &client.source_port);
+        let host = &client.source_address;
+        let port = &client.source_port;
         Self {
             client_instance_id: client.id.clone(),
             client_id: client.client_id.clone(),

@@ -80,7 +80,8 @@ impl ClusterView {
                 read_bytes: member.condition.served.map(|served| served.bytes),
             }
         };
-        let (mirror, view) = (leadership.writer.mirror(), leadership.membership.view());
+        let mirror = leadership.writer.mirror();
+        let view = leadership.membership.view();
         Self {
             leader: mirror.member().0,
             format: mirror.format(),
@@ -111,13 +112,15 @@ async fn describe(call: Call) -> RouteResult {
 }
 
 async fn hand_over(call: Call) -> RouteResult {
-    let (leadership, requester) = (leadership(&call)?, call.requester()?);
+    let leadership = leadership(&call)?;
+    let requester = call.requester()?;
     let candidates = audit(&requester, "handover", leadership.request_handover().await)?;
     Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().member().0, candidates }))
 }
 
 async fn upgrade(call: Call) -> RouteResult {
-    let (leadership, requester) = (leadership(&call)?, call.requester()?);
+    let leadership = leadership(&call)?;
+    let requester = call.requester()?;
     let previous_format = leadership.writer.mirror().format();
     let format = audit(&requester, "upgrade", leadership.upgrade())?;
     let is_confirmed = call.ops()?.broker.confirm_lead().await;

@@ -117,7 +117,8 @@ async fn inject(call: Call) -> RouteResult {
 /// Fails if fault injection is disabled.
 fn active(state: &State) -> Result<Vec<FaultView>, ApiError> {
     let State::Running(ops) = state else { return Ok(Vec::new()) };
-    let (faults, now) = (ops.broker.faults().ok_or_else(|| ApiError::forbidden(DISABLED))?, ops.broker.clock().now());
+    let faults = ops.broker.faults().ok_or_else(|| ApiError::forbidden(DISABLED))?;
+    let now = ops.broker.clock().now();
     Ok(faults.active(now).into_iter().map(|active| FaultView::of(active, now)).collect())
 }
 
@@ -164,8 +165,8 @@ impl Ops {
             }
             FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
             FaultRequest::Inject { fault, count, lasts_ms } => {
-                let (now, spec) =
-                    (self.broker.clock().now(), FaultSpec { fault, count, duration_ms: lasts_ms, operator });
+                let now = self.broker.clock().now();
+                let spec = FaultSpec { fault, count, duration_ms: lasts_ms, operator };
                 let added = self.broker.faults().and_then(|faults| faults.add(spec, now));
                 let full = || OpsError::Conflict(format!("{MAX_FAULTS} faults are active already: lift some"));
                 added.map(|added| FaultResponse::Added(FaultView::of(added, now))).ok_or_else(full)

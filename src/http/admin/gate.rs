@@ -67,8 +67,9 @@ impl Gate {
         tls: Option<Arc<Acceptor>>,
         access: impl Fn() -> Option<Arc<Access>> + Send + Sync + 'static,
     ) -> Self {
-        let (requires, policy, attempts) =
-            (Requirement::of(config), policy_of(&config.acl), Attempts::new("admin", config));
+        let requires = Requirement::of(config);
+        let policy = policy_of(&config.acl);
+        let attempts = Attempts::new("admin", config);
         Self { settings: config.admin.clone(), tls, requires, access: Box::new(access), policy, attempts }
     }
 
@@ -79,7 +80,8 @@ impl Gate {
     /// Refuses web pages of another origin. Programs may send any `Host`, since scrapers and probes use all kinds of
     /// names.
     pub(super) fn refuse_other_pages<B>(&self, request: &Request<B>, remote: &Remote) -> Result<(), ApiError> {
-        let (headers, hosts) = (request.headers(), &self.settings.hosts);
+        let headers = request.headers();
+        let hosts = &self.settings.hosts;
         if is_from_other_page(headers, request.method() == Method::GET) {
             return Err(ApiError::forbidden("requests from web pages are not allowed"));
         }
@@ -93,7 +95,8 @@ impl Gate {
 
     /// An `Authorization` header takes precedence even on loopback, so that a user's rights can be tested there.
     pub(super) async fn identify(&self, headers: &HeaderMap, remote: &Remote) -> Result<Caller, ApiError> {
-        let (address, settings) = (remote.address, &self.settings);
+        let address = remote.address;
+        let settings = &self.settings;
         let identity = if self.requires == Requirement::Nothing {
             Identity::Unchecked
         } else if let Some(authorization) = header(headers, "authorization") {
@@ -122,7 +125,8 @@ impl Gate {
         let encoded = (scheme.eq_ignore_ascii_case("basic") && self.requires == Requirement::AnyCredential)
             .then_some(credential.trim())?;
         let pair = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
-        let ((user, password), access) = (pair.split_once(':')?, (self.access)()?);
+        let (user, password) = pair.split_once(':')?;
+        let access = (self.access)()?;
         let is_right = Passwords::new().check(&access, remote.address.ip(), user, password).await;
         is_right.then(|| Identity::User(Principal::user(user)))
     }

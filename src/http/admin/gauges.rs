@@ -50,7 +50,8 @@ impl Ops {
 
     /// Sets the gauges that come from the partitions and the catalog.
     fn set_partition_gauges(&self) {
-        let (broker, metrics) = (&self.broker, self.broker.metrics());
+        let broker = &self.broker;
+        let metrics = self.broker.metrics();
         let catalog = broker.catalog();
         metrics.set_catalog(to_u64(catalog.len()), to_u64(catalog.partition_count()));
         metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
@@ -77,8 +78,10 @@ impl Ops {
     fn scan_partitions(&self) -> PartitionTotals {
         // The lock is taken before the first view, so that concurrent scrapes compare their views in order.
         let mut before = self.last_high_watermarks.lock();
-        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let (mut totals, mut views) = (PartitionTotals::default(), SortedMap::new());
+        let catalog = self.broker.catalog();
+        let now = self.broker.clock().now();
+        let mut totals = PartitionTotals::default();
+        let mut views = SortedMap::new();
         for topic in catalog.iter() {
             totals.lags.insert(topic.name.clone(), StableLag::default());
         }

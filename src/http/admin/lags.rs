@@ -87,7 +87,8 @@ impl Ops {
     }
 
     async fn group_offsets(&self) -> Option<SortedMap<GroupId, GroupOffsets>> {
-        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let catalog = self.broker.catalog();
+        let now = self.broker.clock().now();
         let mut groups: SortedMap<GroupId, GroupOffsets> = SortedMap::new();
         for (id, reads) in self.broker.group_topics().await.ok()? {
             let GroupTopics { topics, has_members: is_active, assigned } = reads;
@@ -141,7 +142,8 @@ impl Ops {
 
     /// Returns the published offsets of loaded partitions, and the cached offsets of the others.
     fn known_ends(&self, parts: &[PartitionId]) -> SortedMap<PartitionId, LogEnds> {
-        let (partitions, mut unloaded) = (&self.broker.router().partitions, self.ends_cache.unloaded.lock());
+        let partitions = &self.broker.router().partitions;
+        let mut unloaded = self.ends_cache.unloaded.lock();
         let known = |part: &PartitionId| {
             let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared.published()));
             if served.is_some() {
@@ -177,7 +179,8 @@ fn lags(
         let whole: GroupLag = group.topics.iter().map(|name| topics.get(name).copied().flatten()).sum::<Option<_>>()?;
         let read = group.offsets.iter().filter_map(|(part, seen)| {
             let ends = ends.get(part)?;
-            let (all, left) = (behind(ends, ends.log_start), lag_of(ends, seen));
+            let all = behind(ends, ends.log_start);
+            let left = lag_of(ends, seen);
             Some(all.without(left))
         });
         Some(whole.without(read.sum()))

@@ -167,7 +167,8 @@ async fn admit(
         Endpoint::Api(right, handler) => (right, handler),
     };
     let caller = identify.await?;
-    let (query, requester) = (request.uri().query().unwrap_or_default().to_owned(), requester(request, &caller));
+    let query = request.uri().query().unwrap_or_default().to_owned();
+    let requester = requester(request, &caller);
     let call = Call { state, caller, name, query, requester };
     if request.method() == Method::GET {
         call.authorize(right)?;

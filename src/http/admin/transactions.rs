@@ -44,7 +44,8 @@ async fn describe(call: Call) -> RouteResult {
 }
 
 async fn act(call: Call, action: Action) -> RouteResult {
-    let (requester, id) = (call.requester()?, call.id()?);
+    let requester = call.requester()?;
+    let id = call.id()?;
     let acted = call.ops()?.execute_action(action, id, requester, &call.caller).await.map_err(refused)?;
     Ok(json(acted.status(), &acted))
 }
@@ -60,7 +61,8 @@ impl Ops {
         let find =
             TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
         let (total, found) = self.broker.find_txns(find).await.map_err(|_| self.no_reply_error(caller))?;
-        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let catalog = self.broker.catalog();
+        let now = self.broker.clock().now();
         let mut items: Vec<_> = found.iter().map(|described| self.transaction_of(described, &catalog, now)).collect();
         items.iter_mut().for_each(|transaction| caller.redact(transaction));
         Ok(Page { total, items })
@@ -121,7 +123,8 @@ impl Ops {
         let owners = self.broker.describe_owners(producers.into_iter().collect()).await.ok()?;
         let owners: SortedMap<i64, TxnDescription> =
             owners.into_iter().map(|described| (described.producer.id, described)).collect();
-        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let catalog = self.broker.catalog();
+        let now = self.broker.clock().now();
         let items = held.into_iter().filter_map(|(part, view)| {
             let location = named(&catalog, part)?;
             let holder = view.oldest_open.map(|open| {
@@ -169,7 +172,8 @@ impl Ops {
         requester: Requester,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
-        let (name, Requester { operator, address }) = (action.name(), requester);
+        let name = action.name();
+        let Requester { operator, address } = requester;
         tracing::warn!(
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
             "requested by an operator"
@@ -177,7 +181,8 @@ impl Ops {
         let result = self.act_on(action, &id, &operator, caller).await;
         match &result {
             Ok(ActionReport { fenced, done, transaction, .. }) => {
-                let (producer_id, epoch) = (transaction.producer_id, transaction.producer_epoch);
+                let producer_id = transaction.producer_id;
+                let epoch = transaction.producer_epoch;
                 tracing::warn!(
                     target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, producer_id,
                     epoch, fenced, done, "operator action executed"
@@ -215,8 +220,9 @@ impl Ops {
         if let Some(history) = self.history.as_ref().filter(|_| acted.fenced) {
             let [old, new] =
                 [&before, &acted.transaction].map(|txn| Producer { id: txn.producer_id, epoch: txn.producer_epoch });
-            let (wall_ms, reason, operator) =
-                (self.broker.clock().now().wall_ms, FencingReason::Admin, Some(operator.to_owned()));
+            let wall_ms = self.broker.clock().now().wall_ms;
+            let reason = FencingReason::Admin;
+            let operator = Some(operator.to_owned());
             history.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
         }
         caller.redact(&mut acted.transaction);
@@ -255,13 +261,15 @@ impl Ops {
 
 fn client_of(last: &LastClient) -> Client {
     let known = &last.client;
-    let (client_id, address) = (known.client_id.clone(), known.address.clone());
+    let client_id = known.client_id.clone();
+    let address = known.address.clone();
     Client { client_id, address, last_joined_unix_ms: last.seen_wall_ms }
 }
 
 fn taken_over(last: &LastClient) -> Option<TakenOver> {
     let taken = last.takeover.as_ref()?;
-    let (from_client_id, from_address) = (taken.from.client_id.clone(), taken.from.address.clone());
+    let from_client_id = taken.from.client_id.clone();
+    let from_address = taken.from.address.clone();
     Some(TakenOver { from_client_id, from_address, at_unix_ms: taken.at_wall_ms })
 }
 

@@ -27,7 +27,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Checks periodically until `stop` becomes true.
 pub async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
-    let (mut late, mut held) = (SortedSet::new(), SortedSet::new());
+    let mut late = SortedSet::new();
+    let mut held = SortedSet::new();
     loop {
         tokio::select! {
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
@@ -42,7 +43,8 @@ pub async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bo
 impl Ops {
     /// Logs the partitions that have become late since the last check, and returns their number.
     fn log_late(&self, logged: &mut SortedSet<PartitionId>) -> usize {
-        let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
+        let catalog = self.broker.catalog();
+        let now = self.broker.clock().now();
         let mut late = SortedSet::new();
         let mut count = 0_usize;
         for (part, slot) in self.broker.router().partitions.all() {

@@ -39,7 +39,9 @@ impl RecordName {
     pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
         let wrong = || ApiError::invalid("Name a record with topic, partition and offset.");
         let mut take = |name| query.take(name).map_err(ApiError::invalid)?.ok_or_else(wrong);
-        let (topic, partition, offset) = (take("topic")?, take("partition")?.parse(), take("offset")?.parse());
+        let topic = take("topic")?;
+        let partition = take("partition")?.parse();
+        let offset = take("offset")?.parse();
         Ok(Self { topic, partition: partition.map_err(|_| wrong())?, offset: offset.map_err(|_| wrong())? })
     }
 }
@@ -59,12 +61,14 @@ impl Ops {
         if !caller.may(Operation::Describe, ResourceType::TransactionalId, timeline.id.as_str()) {
             return Err(ApiError::forbidden("You need the right Describe on this record's transactional id."));
         }
-        let (ops, caller) = (Arc::clone(self), caller.clone());
+        let ops = Arc::clone(self);
+        let caller = caller.clone();
         blocking(move || ops.describe_whole(&timeline, &caller)).await.map_err(ApiError::internal)
     }
 
     async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<i64, ApiError> {
-        let (log, broker) = (self.broker.reader().readable(part).await?, Arc::clone(&self.broker));
+        let log = self.broker.reader().readable(part).await?;
+        let broker = Arc::clone(&self.broker);
         let absent = || ApiError::unknown("There is no record at this offset.");
         if !(log.published.log_start..log.published.high_watermark).contains(&offset) {
             return Err(absent());
@@ -97,13 +101,15 @@ impl Ops {
 
     /// This function blocks.
     fn describe_whole(&self, timeline: &Timeline, caller: &Caller) -> WholeTransaction {
-        let (catalog, mut heads_left) = (self.broker.catalog(), MAX_HEADS);
+        let catalog = self.broker.catalog();
+        let mut heads_left = MAX_HEADS;
         let place = |part| named(&catalog, part).filter(|_| is_visible(&caller.permissions, &catalog, part));
         let may_read = |it: &TopicPartition| caller.may(Operation::Read, ResourceType::Topic, &it.topic);
         let written = |here: &InPartition| {
             let TopicPartition { topic, partition } = place(here.part).filter(may_read)?;
             let ranges = self.ranges(here, timeline.producer.id, &mut heads_left).unwrap_or_default();
-            let (first_offset, last_offset) = (here.offsets.start, here.offsets.end - 1);
+            let first_offset = here.offsets.start;
+            let last_offset = here.offsets.end - 1;
             Some(WrittenPartition { topic, partition, records: here.records, first_offset, last_offset, ranges })
         };
         let with_records = || timeline.parts.iter().filter(|here| here.records > 0);

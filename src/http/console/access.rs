@@ -75,7 +75,8 @@ struct Rule {
 impl Rule {
     fn audit(&self, action: &'static str) -> Audit {
         let Self { principal, allow, operations, resource, pattern, name, host } = self;
-        let (permission, operations) = (if *allow { "allow" } else { "deny" }, operations.join(","));
+        let permission = if *allow { "allow" } else { "deny" };
+        let operations = operations.join(",");
         Audit::of_refusal(action, principal)
             .details(&format!("{permission} {operations} on {pattern} {resource} {name} from {host}"))
     }
@@ -85,11 +86,13 @@ impl Console {
     /// Lists the users and rules whose user name starts with `prefix`. There may be very many ACLs, so call it on a
     /// blocking thread.
     fn get_access(&self, Listing { prefix, limit }: &Listing) -> ApiResult {
-        let (config, access) = (&self.ops.config, self.broker.access());
+        let config = &self.ops.config;
+        let access = self.broker.access();
         if !config.is_secured() {
             return self.reply(json!({ "users": null, "rules": null }));
         }
-        let (mut rules, mut counts) = (SortedMap::<_, Vec<&str>>::new(), SortedMap::<&str, usize>::new());
+        let mut rules = SortedMap::<_, Vec<&str>>::new();
+        let mut counts = SortedMap::<&str, usize>::new();
         for acl in
             access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|split| split.1.starts_with(prefix)))
         {

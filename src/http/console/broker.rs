@@ -27,7 +27,8 @@ pub(super) const READS: &[ReadRoute] = &[
 
 fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) -> Value {
     let writer = &leadership.writer;
-    let (counts, limits) = (writer.mirror().counts(), writer.mirror().limits());
+    let counts = writer.mirror().counts();
+    let limits = writer.mirror().limits();
     let ClusterView { format, members, differences, .. } = ClusterView::of(leadership);
     json!({
         "format": format,
@@ -50,7 +51,8 @@ fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) 
 
 impl Console {
     async fn get_broker(&self, caller: &Caller) -> ApiResult {
-        let (config, identity) = (&self.ops.config, self.broker.identity());
+        let config = &self.ops.config;
+        let identity = self.broker.identity();
         let readiness = crate::admin::redacted(self.ops.readiness(), Some(caller));
         let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
         let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
@@ -104,7 +106,8 @@ impl Console {
     }
 
     async fn storage(&self) -> Result<Value, ApiError> {
-        let (sizes, marks) = (self.sizes().await?, self.broker.router().partitions.space().thresholds());
+        let sizes = self.sizes().await?;
+        let marks = self.broker.router().partitions.space().thresholds();
         let (total, free) = sizes.disk.unzip();
         Ok(json!({
             "data_dir": self.ops.config.data_dir.display().to_string(),
@@ -125,7 +128,8 @@ impl Console {
         let find = |states| TxnFilter { states, visible_to: Some(caller.permissions.clone()), ..TxnFilter::default() };
         let (ids, _) = self.broker.find_txns(find(Vec::new())).await?;
         let (open, _) = self.broker.find_txns(find(vec![KafkaTxnState::Ongoing])).await?;
-        let (groups, catalog) = (self.broker.list_groups().await?, self.broker.catalog());
+        let groups = self.broker.list_groups().await?;
+        let catalog = self.broker.catalog();
         let topics: Vec<_> = catalog.iter().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
         let mut held = self.broker.router().partitions.all();
         held.retain(|(part, slot)| {
@@ -143,7 +147,8 @@ impl Console {
     }
 
     async fn totals(&self) -> Result<Value, ApiError> {
-        let (gauges, catalog) = (self.broker.gauges().await?, self.broker.catalog());
+        let gauges = self.broker.gauges().await?;
+        let catalog = self.broker.catalog();
         let open = KafkaTxnState::ALL.into_iter().zip(gauges.txns).find(|(state, _)| *state == KafkaTxnState::Ongoing);
         let partitions = self.broker.router().partitions.all();
         Ok(json!({

@@ -37,10 +37,13 @@ impl Console {
     /// Continues the count until `deadline`, unless more than `max` offsets remain. Returns `None` if the count has not
     /// reached the high watermark. This function blocks.
     pub(super) fn count(&self, log: &Readable, max: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
-        let (view, mut parts) = (log.published, self.counts.parts.lock());
-        let ((counted_layout, count), layout) = (parts.entry(log.part()).or_default(), log.layout());
+        let view = log.published;
+        let mut parts = self.counts.parts.lock();
+        let (counted_layout, count) = parts.entry(log.part()).or_default();
+        let layout = log.layout();
         if count.range.start < view.log_start || *counted_layout != layout {
-            (*counted_layout, *count) = (layout, RecordCount::starting_at(view.log_start));
+            *counted_layout = layout;
+            *count = RecordCount::starting_at(view.log_start);
         }
         while count.range.end < view.high_watermark {
             if view.high_watermark - count.range.end > max || Instant::now() >= deadline {

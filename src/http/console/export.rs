@@ -40,7 +40,9 @@ const REGISTRY_PATIENCE: Duration = Duration::from_secs(6);
 
 pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
     let format = given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines);
-    let (from, partition, rows) = (given.start()?, given.partition()?, given.filter_of_rows()?);
+    let from = given.start()?;
+    let partition = given.partition()?;
+    let rows = given.filter_of_rows()?;
     read(caller.needs_on_topic(Operation::Read, topic), console.export(topic, partition, from, rows, format, caller))
 })];
 
@@ -118,7 +120,8 @@ impl Console {
             began: Instant::now(),
             waited: Duration::ZERO,
         };
-        let (caller, name) = (caller.clone(), topic.to_owned());
+        let caller = caller.clone();
+        let name = topic.to_owned();
         #[expect(clippy::disallowed_methods, reason = "it ends with its connection, which ends with the broker")]
         tokio::spawn(async move {
             if let Err(why) = export.run(view, caller).await {
@@ -153,7 +156,8 @@ impl Export {
     fn slice(&mut self, log: &Readable, left: &mut Left) -> Result<Duration, ApiError> {
         let console = Arc::clone(&self.console);
         let mut decoder = Decoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
-        (self.began, self.waited) = (Instant::now(), Duration::ZERO);
+        self.began = Instant::now();
+        self.waited = Duration::ZERO;
         left.offsets.start = left.offsets.start.max(whole_bounds(&log.published)?.log_start);
         while !left.offsets.is_empty() && self.began.elapsed() < SLICE {
             match self.write_batches(log, left, &mut decoder) {
@@ -170,7 +174,8 @@ impl Export {
     }
 
     fn write_batches(&mut self, log: &Readable, left: &mut Left, decoder: &mut Decoder) -> Result<(), ApiError> {
-        let (broker, max_bytes) = (Arc::clone(&self.console.broker), self.console.scans.max_decompressed_bytes);
+        let broker = Arc::clone(&self.console.broker);
+        let max_bytes = self.console.scans.max_decompressed_bytes;
         let heads = broker.reader().batch_heads(log, &left.offsets, HEADS)?;
         let end = heads.last().map_or(left.offsets.end, |last| last.header.next_offset());
         let aborted = broker.reader().aborted_in(log, &(left.offsets.start..end))?;
@@ -223,7 +228,8 @@ impl Export {
             }
             left.offsets.start = record.offset + 1;
             if self.text.len() >= PIECE_BYTES {
-                let (began, piece) = (Instant::now(), std::mem::take(&mut self.text).into());
+                let began = Instant::now();
+                let piece = std::mem::take(&mut self.text).into();
                 // The rest must not follow a piece that is lost.
                 let sent = self.runtime.block_on(send(&self.pieces, Some(piece)));
                 sent.inspect_err(|_| self.pieces = mpsc::channel(1).0)?;

@@ -127,7 +127,8 @@ impl Console {
         if group.reads.has_members {
             return Err(Refusal::NonEmptyGroup.into());
         }
-        let (mut resets, mut moved) = (SortedMap::new(), Vec::new());
+        let mut resets = SortedMap::new();
+        let mut moved = Vec::new();
         for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
             let part = self.part(&topic, partition)?;
             let before = group.offsets.get(&part).map(|commit| commit.offset);

@@ -127,13 +127,16 @@ impl Console {
         let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
         ids.retain(|id| id.as_str().starts_with(&prefix) && caller.sees_group(id.as_str()));
         sort_by(&mut ids, Ord::cmp);
-        let (total, mut items) = (ids.len(), Vec::new());
+        let total = ids.len();
+        let mut items = Vec::new();
         ids.truncate(limit);
         let deadline = Instant::now() + READ_BUDGET;
         for chunk in ids.chunks(GROUPS_AT_ONCE) {
-            let (mut groups, catalog) = (self.broker.group_progress(chunk.to_vec()).await?, self.broker.catalog());
+            let mut groups = self.broker.group_progress(chunk.to_vec()).await?;
+            let catalog = self.broker.catalog();
             groups.iter_mut().for_each(|group| redact(group, caller, &catalog));
-            let (ends, caller) = (self.ends_for(&groups, &catalog).await, caller.clone());
+            let ends = self.ends_for(&groups, &catalog).await;
+            let caller = caller.clone();
             let summaries = self.blocking(move |console| {
                 let summarize = |group: &GroupProgress| {
                     summary(
@@ -156,12 +159,14 @@ impl Console {
     }
 
     async fn get_group(self: &Arc<Self>, id: &str, caller: &Caller) -> ApiResult {
-        let (mut group, catalog) = (self.group(id).await?, self.broker.catalog());
+        let mut group = self.group(id).await?;
+        let catalog = self.broker.catalog();
         redact(&mut group, caller, &catalog);
         let details =
             if group.group_type == GroupType::Share { Some(self.broker.share_details(id.into()).await?) } else { None };
         let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
-        let (blocked, reader) = (self.ops.blocked(caller).await?.items, caller.clone());
+        let blocked = self.ops.blocked(caller).await?.items;
+        let reader = caller.clone();
         let (lags, group) = self
             .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group))
             .await?;
@@ -171,7 +176,8 @@ impl Console {
         let windows: SortedMap<_, _> =
             details.iter().flat_map(|it| &it.windows).map(|(part, it)| (*part, it)).collect();
         let offsets = lags.iter().filter_map(|(part, (ends, lag))| {
-            let ((topic, partition), committed) = (catalog.part(*part)?, group.offsets.get(part));
+            let (topic, partition) = catalog.part(*part)?;
+            let committed = group.offsets.get(part);
             Some(OffsetJson {
                 topic: topic.name.as_str(),
                 partition,
@@ -228,7 +234,8 @@ impl Console {
         };
         let lag = |part: PartitionId| {
             let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
-            let (seen, slot) = (group.offsets.get(&part), self.broker.router().partitions.slot(part));
+            let seen = group.offsets.get(&part);
+            let slot = self.broker.router().partitions.slot(part);
             let from = seen.map_or(0, |commit| commit.offset).max(ends.log_start);
             let offsets = seen.map_or_else(|| behind(ends, from), |seen| lag_of(ends, seen));
             let lag = Lag {
@@ -258,7 +265,8 @@ impl Console {
             self.ops.open_soon([part]);
             return None;
         };
-        let (log, is_near) = (log.ok()?, unread.end - unread.start <= COUNTED_LAG.into());
+        let log = log.ok()?;
+        let is_near = unread.end - unread.start <= COUNTED_LAG.into();
         // For a large lag only the age of the next record is needed, and a few markers may precede that record.
         let mut heads =
             self.broker.reader().batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
@@ -284,7 +292,8 @@ fn members_of<'a>(
 ) -> (Vec<Value>, SortedMap<PartitionId, &'a str>) {
     let subscribed: SortedMap<_, _> =
         share.iter().flat_map(|it| it.group.members()).map(|it| (&it.id, &it.names)).collect();
-    let (mut members, mut owners) = (Vec::new(), SortedMap::new());
+    let mut members = Vec::new();
+    let mut owners = SortedMap::new();
     for member in &group.description.members {
         let mut assigned =
             member.assigned().filter(|_| group.reads.assigned == AssignmentMode::ByGroup).unwrap_or_default();

@@ -104,14 +104,17 @@ pub(super) fn outcome_name(outcome: Outcome) -> &'static str {
 
 impl Item {
     pub(super) fn marker(partition: i32, batch: &Header, outcome: Outcome) -> Self {
-        let (offset, timestamp_unix_ms, kind) =
-            (batch.base_offset, batch.max_timestamp, Kind::Marker { outcome: outcome_name(outcome) });
+        let offset = batch.base_offset;
+        let timestamp_unix_ms = batch.max_timestamp;
+        let kind = Kind::Marker { outcome: outcome_name(outcome) };
         Self { partition, offset, timestamp_unix_ms, txn: None, txn_producer: Some(batch.producer_id), kind }
     }
 
     pub(super) fn record(partition: i32, batch: &Header, shown: &Shown<'_>, cut: usize, search: &mut Search) -> Self {
         let record = shown.record;
-        let (mut headers, mut headers_cut, mut budget) = (Vec::new(), false, cut);
+        let mut headers = Vec::new();
+        let mut headers_cut = false;
+        let mut budget = cut;
         for (name, value) in record.headers() {
             let Some(left) = budget.checked_sub(name.len() + HEADER_COST_BYTES) else {
                 headers_cut = true;
@@ -166,7 +169,8 @@ impl Excerpt {
 
     /// Takes the first `max` bytes, or the bytes around the search match if it comes later.
     fn of(bytes: &[u8], max: usize, search: &mut Search) -> Self {
-        let (size, cut) = (bytes.len(), bytes.len() > max);
+        let size = bytes.len();
+        let cut = bytes.len() > max;
         let found = if cut { search.find(bytes) } else { None };
         let beyond = found.filter(|at| at + search.bytes() > max);
         let from = beyond.map_or(0, |at| at.saturating_sub(CONTEXT_BYTES.min(max.saturating_sub(search.bytes()))));

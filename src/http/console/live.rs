@@ -31,7 +31,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
-    let (resume, partition, cut) = (given.resume()?, given.partition()?, given.cut()?);
+    let resume = given.resume()?;
+    let partition = given.partition()?;
+    let cut = given.cut()?;
     read(
         caller.needs_on_topic(Operation::Read, topic),
         Arc::clone(console).follow(topic, partition, cut, resume, caller),
@@ -69,7 +71,8 @@ impl Console {
                 |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
             (*index, resume.as_ref().map_or(end, resumed))
         };
-        let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
+        let positions = Positions(logs.iter().map(start).collect());
+        let (events, stream) = mpsc::channel(1);
         let live = LiveStream {
             console: Arc::clone(&self),
             caller: caller.clone(),
@@ -97,7 +100,8 @@ impl Console {
 
 impl LiveStream {
     async fn run(mut self) -> Result<(), ApiError> {
-        let (mut allowed, mut since) = (MAX_ROWS, Instant::now());
+        let mut allowed = MAX_ROWS;
+        let mut since = Instant::now();
         loop {
             let parts = self.console.parts(self.topic.name.as_str(), self.partition)?;
             self.console.broker.catalog().topic_by_id(self.topic.id).ok_or(Refusal::UnknownTopicOrPartition)?;
@@ -124,7 +128,9 @@ impl LiveStream {
 
     /// Sends the newest `limit` of the new rows, and returns how many were sent.
     async fn catch_up(&mut self, logs: Vec<(i32, Readable)>, limit: usize) -> Result<usize, ApiError> {
-        let (mut reached, mut cursors, mut deleted) = (self.positions.clone(), Vec::new(), 0);
+        let mut reached = self.positions.clone();
+        let mut cursors = Vec::new();
+        let mut deleted = 0;
         for (index, log) in logs {
             let view = log.published;
             let from = reached.0.insert(index, view.high_watermark).unwrap_or(0);
@@ -141,7 +147,8 @@ impl LiveStream {
             self.send("gap", json!({ "skipped": skipped })).await?;
         }
         page.items.reverse();
-        (self.positions, page.next) = (reached, None);
+        self.positions = reached;
+        page.next = None;
         self.send("rows", &page).await?;
         Ok(page.items.len())
     }

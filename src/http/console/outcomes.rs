@@ -84,7 +84,8 @@ pub(super) fn find(
     items: &[Item],
     deadline: Instant,
 ) -> Result<Vec<Txn>, Refusal> {
-    let (mut all, mut limit) = (Vec::new(), MAX_OPEN);
+    let mut all = Vec::new();
+    let mut limit = MAX_OPEN;
     for (cursor, open) in cursors.iter().zip(open) {
         let finder = TxnFinder { broker, cursor, open, max: MAX_HEADS / cursors.len(), deadline };
         let rows = items.iter().filter(|item| item.partition == cursor.index);
@@ -108,7 +109,9 @@ impl TxnFinder<'_> {
     /// `rows` has the producer id at each offset.
     fn of_rows(&self, rows: &SortedMap<Offset, i64>) -> Result<Vec<Txn>, Refusal> {
         let (Some(first), Some(last)) = (rows.keys().next(), rows.keys().next_back()) else { return Ok(Vec::new()) };
-        let (log, view, mut range) = (&self.cursor.log, self.cursor.log.published, *first..last + 1);
+        let log = &self.cursor.log;
+        let view = self.cursor.log.published;
+        let mut range = *first..last + 1;
         let aborted = self.broker.reader().aborted_in(log, &range)?;
         let has_row = |extent: &TxnExtent| {
             rows.range(extent.first_offset..=extent.last_offset).any(|(_, id)| *id == extent.producer.id)
@@ -117,7 +120,8 @@ impl TxnFinder<'_> {
             extents(heads).into_iter().filter(has_row).map(|extent| self.resolve(extent, range.end, &aborted)).collect()
         };
         let heads = self.broker.reader().batch_heads(log, &range, usize::MAX)?;
-        let (mut found, max) = (resolve_all(&heads, &range), heads.len() + self.max);
+        let mut found = resolve_all(&heads, &range);
+        let max = heads.len() + self.max;
         for by in WIDENINGS {
             let back = if found.iter().all(|txn| txn.extent.has_start) { 0 } else { by };
             let ahead = if found.iter().all(|txn| txn.extent.marker.is_some()) { 0 } else { by };
@@ -129,7 +133,8 @@ impl TxnFinder<'_> {
             if heads.len() >= max {
                 break;
             }
-            (found, range) = (resolve_all(&heads, &wider), wider);
+            found = resolve_all(&heads, &wider);
+            range = wider;
         }
         Ok(found)
     }
@@ -143,7 +148,8 @@ impl TxnFinder<'_> {
         let view = self.cursor.log.published;
         let range = view.log_start.max(**oldest)..view.high_watermark;
         let heads = self.broker.reader().batch_heads(&self.cursor.log, &range, self.max)?;
-        let (seen, end) = (extents(&heads), heads.last().map_or(range.start, |last| last.header.next_offset()));
+        let seen = extents(&heads);
+        let end = heads.last().map_or(range.start, |last| last.header.next_offset());
         let txn = |(&first_offset, &producer): (&Offset, &Producer)| {
             let extent =
                 seen.iter().find(|extent| extent.producer.id == producer.id && extent.first_offset >= first_offset);
@@ -165,7 +171,8 @@ impl TxnFinder<'_> {
 
     /// Determines a transaction's state. `end` is the offset up to which headers were read.
     fn resolve(&self, mut extent: TxnExtent, end: Offset, aborted: &[Aborted]) -> Txn {
-        let (view, producer) = (self.cursor.log.published, extent.producer);
+        let view = self.cursor.log.published;
+        let producer = extent.producer;
         let aborted = aborted.iter().find(|txn| txn.holds(producer.id, extent.first_offset));
         let mut open = self.open.iter().flat_map(|open| open.range(..=extent.first_offset));
         let open = open.find(|(_, other)| other.id == producer.id).map(|(first, _)| *first);
@@ -213,7 +220,9 @@ impl Txn {
             self.open_ms = Some(decided.at_us / 1_000);
         }
         if !self.records_exact && timeline.records.is_some() {
-            (self.first_offset, self.records, self.records_exact) = (here.offsets.start, here.records, true);
+            self.first_offset = here.offsets.start;
+            self.records = here.records;
+            self.records_exact = true;
         }
     }
 }

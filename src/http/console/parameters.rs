@@ -153,7 +153,8 @@ impl<'a> Parameters<'a> {
         if search.len() > MAX_SEARCH_BYTES {
             return Err(ApiError::invalid("Search for at most 1,024 bytes."));
         }
-        let (producer, until) = (self.take("producer", NUMBER)?, self.take("until", NUMBER)?);
+        let producer = self.take("producer", NUMBER)?;
+        let until = self.take("until", NUMBER)?;
         Ok(Rows { search, only_committed, producer, until, ..Rows::unfiltered(usize::MAX, usize::MAX) })
     }
 

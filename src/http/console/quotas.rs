@@ -39,8 +39,8 @@ impl Console {
     fn list_quotas(&self, limit: usize) -> ApiResult {
         let access = self.broker.access();
         let item = |(entity, rates): (&Entity, &Rates)| {
-            let (entity, rates): (SortedMap<_, _>, SortedMap<_, _>) =
-                (entity.parts().collect(), rates.values().collect());
+            let entity: SortedMap<_, _> = entity.parts().collect();
+            let rates: SortedMap<_, _> = rates.values().collect();
             json!({ "entity": entity, "rates": rates })
         };
         self.reply(Page {

@@ -42,7 +42,9 @@ const RECORD_CUT_BYTES: usize = 1 << 20;
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
-        let (from, partition, rows) = (given.start()?, given.partition()?, given.rows()?);
+        let from = given.start()?;
+        let partition = given.partition()?;
+        let rows = given.rows()?;
         let operation = if rows.limit == 0 { Operation::Describe } else { Operation::Read };
         let is_search = !rows.search.is_empty();
         let mut page =
@@ -55,7 +57,8 @@ pub(super) const READS: &[ReadRoute] = &[
         read(caller.needs_on_topic(Operation::Read, &at.topic), console.get_record(at, caller))
     }),
     get("/v1/topics/{topic}/partitions/{partition}/records/{offset}/{field..}", |console, caller, names, given| {
-        let (at, [.., field]) = (RecordAt::of(names)?, names);
+        let at = RecordAt::of(names)?;
+        let [.., field] = names;
         let field = match field.as_str() {
             "key" => Field::Key,
             "value" => Field::Value,
@@ -73,7 +76,8 @@ struct RecordAt {
 
 impl RecordAt {
     fn of([topic, partition, offset, _]: &Names) -> Result<Self, ApiError> {
-        let (partition, offset) = (parse("partition", partition, NUMBER)?, parse("offset", offset, NUMBER)?);
+        let partition = parse("partition", partition, NUMBER)?;
+        let offset = parse("offset", offset, NUMBER)?;
         Ok(Self { topic: topic.clone(), partition, offset })
     }
 }
@@ -231,7 +235,9 @@ impl Console {
         &self,
         parts: &[(i32, PartitionId)],
     ) -> Result<(Vec<(i32, Readable)>, Vec<i32>), Refusal> {
-        let (mut logs, mut unreadable, mut failure) = (Vec::new(), Vec::new(), None);
+        let mut logs = Vec::new();
+        let mut unreadable = Vec::new();
+        let mut failure = None;
         let opening =
             parts.iter().take(MAX_PARTITIONS).map(|(_, part)| self.broker.reader().readable_within(*part, SCAN_TIME));
         let opened = join_all(opening.collect()).await;

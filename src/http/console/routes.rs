@@ -191,7 +191,8 @@ impl Sent<'_> {
 
 /// Also serves HEAD.
 pub(super) fn find_read(request: &Parts) -> Result<(Reader, Names, Parameters<'_>), ApiError> {
-    let (segments, parameters) = (segments(request)?, Parameters::of(request)?);
+    let segments = segments(request)?;
+    let parameters = Parameters::of(request)?;
     let (reader, names) = router::find(READS, "GET", &segments).map_err(|_| no_route(request))?;
     Ok((*reader, names, parameters))
 }

@@ -101,7 +101,8 @@ impl Cursor {
 
     /// The cursor with the lowest key is next. The key is `None`, which sorts first, until the next header is read.
     fn sort_key(&self, direction: Direction) -> Option<i64> {
-        let (batch, row) = (self.heads.front()?.header, self.rows.front().map(|row| row.timestamp_unix_ms));
+        let batch = self.heads.front()?.header;
+        let row = self.rows.front().map(|row| row.timestamp_unix_ms);
         Some(match direction {
             Direction::Forward => row.unwrap_or(batch.first_timestamp()),
             Direction::Backward => row.unwrap_or(batch.max_timestamp).saturating_neg(),
@@ -173,7 +174,9 @@ impl<'a> Scan<'a> {
         decoder: &'a mut Decoder,
         deadline: Instant,
     ) -> Self {
-        let (search, items, scanned) = (Search::new(&options.search), Vec::new(), Scanned::default());
+        let search = Search::new(&options.search);
+        let items = Vec::new();
+        let scanned = Scanned::default();
         Self {
             broker,
             direction,
@@ -281,7 +284,8 @@ impl<'a> Scan<'a> {
     /// Decodes as many rows in `range` as fit on the page. The first batch of a scan is exempt from the limits on bytes
     /// read, because a scan could otherwise never get past a large batch.
     fn decode(&mut self, cursor: &mut Cursor, head: &BatchHead, range: &Range<Offset>) -> Result<(), Stop> {
-        let (size, is_first) = (head.header.size().unwrap_or(0), self.decompressed_bytes == 0);
+        let size = head.header.size().unwrap_or(0);
+        let is_first = self.decompressed_bytes == 0;
         if !is_first && (self.scanned.bytes + size > MAX_BATCH_BYTES || self.row_bytes > MAX_ROW_BYTES) {
             return Err(Stop::OutOfBytes);
         }
@@ -312,7 +316,8 @@ impl<'a> Scan<'a> {
                 cursor.decoded = self.direction.before(range, record.offset);
                 break;
             }
-            let (shown, cut) = (self.decoder.show(record), self.options.cut);
+            let shown = self.decoder.show(record);
+            let cut = self.options.cut;
             if self.search.matches(&shown) {
                 self.row_bytes += Item::bytes_of(&shown, cut);
                 cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));

@@ -119,16 +119,19 @@ impl Console {
         let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
         let headers = new.headers.into_iter().map(|header| (header.name.into(), bytes(header.value))).collect();
         let record = Record { key: bytes(new.key), value: bytes(new.value), headers, timestamp_ms: None };
-        let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
+        let partitions = self.topic(topic)?.partition_count();
+        let any = self.now_ms().to_be_bytes();
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
-        let (part, cluster) = (PartitionName::new(topic, index), client(stream).await?);
+        let part = PartitionName::new(topic, index);
+        let cluster = client(stream).await?;
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
             return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
         };
         let _sending = self.sending.lock().await;
-        let (id, timeout_ms) = (self.free_id(caller).await?, self.transaction_timeout_ms());
+        let id = self.free_id(caller).await?;
+        let timeout_ms = self.transaction_timeout_ms();
         let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
         let sent = producer.send(&part, vec![record]).await;
         let state = match ending {
@@ -136,7 +139,8 @@ impl Console {
             AfterSend::Commit if sent.is_ok() => producer.end(true).await.map(|()| "committed"),
             AfterSend::Abort | AfterSend::Open | AfterSend::Commit => producer.end(false).await.map(|()| "aborted"),
         };
-        let (offset, state) = (sent?, state?);
+        let offset = sent?;
+        let state = state?;
         self.reply(json!({
             "topic": topic, "partition": index, "offset": offset, "state": state,
             "transactional_id": id.as_str(), "producer_epoch": producer.epoch(),

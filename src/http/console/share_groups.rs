@@ -56,7 +56,9 @@ impl Console {
         caller: &Caller,
     ) -> QueueJson {
         let clients: SortedMap<_, _> = details.group.members().map(|member| (&member.id, &member.client_id)).collect();
-        let (now, mut locks, mut given_up) = (self.broker.clock().now(), Vec::new(), Vec::new());
+        let now = self.broker.clock().now();
+        let mut locks = Vec::new();
+        let mut given_up = Vec::new();
         for (part, window) in &details.windows {
             let Some((topic, partition)) = catalog.part(*part) else { continue };
             let topic = topic.name.as_str();

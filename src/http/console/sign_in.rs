@@ -43,7 +43,8 @@ pub(super) struct SignIn {
 impl SignIn {
     pub(super) fn new(config: Arc<Config>, broker: Arc<Broker>) -> Self {
         let cluster = BASE64_URL_SAFE_NO_PAD.encode(sha256(broker.identity().cluster_id.as_bytes()));
-        let (cookie_name, attempts) = (format!("oncelog-{cluster:.8}"), Attempts::new("console", &config));
+        let cookie_name = format!("oncelog-{cluster:.8}");
+        let attempts = Attempts::new("console", &config);
         Self { config, broker, cookie_name, sessions: Sessions::default(), attempts }
     }
 

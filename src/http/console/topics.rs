@@ -91,7 +91,9 @@ impl TopicJson {
     /// the cluster as for DescribeLogDirs.
     fn redacted(mut self, caller: &Caller) -> Self {
         if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
-            (self.records, self.aborted_records, self.markers) = (None, None, None);
+            self.records = None;
+            self.aborted_records = None;
+            self.markers = None;
             self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
             self.compaction = self.compaction.filter(|_| self.size_bytes.is_some());
         }
@@ -197,7 +199,8 @@ impl Console {
             let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
             self.ops.open_soon(filled.filter(|part| self.broker.reader().readable_now(*part).is_none()));
         }
-        let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
+        let sizes = self.sizes().await?;
+        let groups = self.groups_by_topic(caller).await?;
         let mut stats = TopicStats { ends, sizes, groups, max_counted, counting: SLICE };
         let caller = caller.clone();
         self.blocking(move |console| {
@@ -208,7 +211,8 @@ impl Console {
     }
 
     async fn groups_by_topic(&self, caller: &Caller) -> Result<SortedMap<TopicName, usize>, ApiError> {
-        let (offsets, reads) = (self.broker.visible_offsets().await?, self.broker.group_topics().await?);
+        let offsets = self.broker.visible_offsets().await?;
+        let reads = self.broker.group_topics().await?;
         let catalog = self.broker.catalog();
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
@@ -221,7 +225,10 @@ impl Console {
     }
 
     fn describe_topic(&self, topic: &Arc<Topic>, stats: &mut TopicStats) -> TopicJson {
-        let (mut size_bytes, mut damaged, mut held, mut newest_unix_ms) = (0, 0, None::<BlockedTotals>, None);
+        let mut size_bytes = 0;
+        let mut damaged = 0;
+        let mut held = None::<BlockedTotals>;
+        let mut newest_unix_ms = None;
         let mut counts = Vec::new();
         for part in &topic.parts {
             let Some(slot) = self.broker.router().partitions.slot(*part) else { continue };

@@ -56,7 +56,8 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         act(console, caller, Action::Fence, id, sent)
     }),
     on("POST", "/v1/partitions/{topic}/{partition}/end", |console, caller, [topic, partition, ..], sent| {
-        let (partition, Hanging { producer_id }) = (parse("partition", partition, NUMBER)?, sent.json()?);
+        let partition = parse("partition", partition, NUMBER)?;
+        let Hanging { producer_id } = sent.json()?;
         let audit = Audit::new("end hanging transaction", &format!("{topic}-{partition}"));
         let allowed = if caller.may_write_markers() { Ok(()) } else { caller.needs_on_cluster(Operation::Alter) };
         let ending = console.end_hanging(topic, partition, producer_id, caller);
@@ -143,9 +144,11 @@ impl Console {
     }
 
     async fn get_transaction(&self, id: String, caller: &Caller) -> ApiResult {
-        let (mut transaction, catalog) = (self.ops.describe_transaction(id.clone()).await?, self.broker.catalog());
+        let mut transaction = self.ops.describe_transaction(id.clone()).await?;
+        let catalog = self.broker.catalog();
         caller.redact(&mut transaction);
-        let (started, is_open) = (transaction.started_unix_ms, transaction.age_ms.is_some());
+        let started = transaction.started_unix_ms;
+        let is_open = transaction.age_ms.is_some();
         // The coordinator reports the durable state. The history may be ahead of it, so newer entries are dropped.
         let mut timelines = self.timelines(EARLIER + 1, |entry| {
             entry.id.as_str() == id
@@ -198,7 +201,8 @@ impl Console {
             let mut producers = self.broker.describe_producers(part).await?.into_iter();
             Ok::<_, Refusal>(producers.find(|state| state.id == producer_id && state.current_txn_start.is_some()))
         };
-        let (before, owner) = (open().await?, self.broker.describe_owners(vec![producer_id]).await?.pop());
+        let before = open().await?;
+        let owner = self.broker.describe_owners(vec![producer_id]).await?.pop();
         if let Some(owner) = owner.filter(|owner| owner.parts.contains(&part)) {
             return Err(ApiError::conflict(format!(
                 "The coordinator knows this transaction. Abort {} instead.",
@@ -212,8 +216,8 @@ impl Console {
                 "Producer {producer_id} has no hanging transaction in {topic}-{index}."
             )));
         };
-        let (producer, coordinator_epoch) =
-            (Producer { id: producer_id, epoch: hanging.epoch }, self.broker.identity().incarnation);
+        let producer = Producer { id: producer_id, epoch: hanging.epoch };
+        let coordinator_epoch = self.broker.identity().incarnation;
         let request =
             AdminMarker { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: TxnProtocol::Classic };
         self.broker.write_markers(request, &[part]).await.pop().transpose()?;
@@ -291,10 +295,11 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
 }
 
 fn earlier(timeline: &Timeline, catalog: &Catalog) -> Option<Value> {
-    let (decided, over) = (timeline.decided?, timeline.finished_us?);
+    let decided = timeline.decided?;
+    let over = timeline.finished_us?;
     let requested = timeline.requested.unwrap_or(decided).at_us;
-    let (sealed, flushed) =
-        (timeline.sealed_us.unwrap_or(requested).max(requested), timeline.flushed_us.unwrap_or(over));
+    let sealed = timeline.sealed_us.unwrap_or(requested).max(requested);
+    let flushed = timeline.flushed_us.unwrap_or(over);
     let ms = |us: i64| Duration::from_micros(us.max(0).unsigned_abs()).div_duration_f64(Duration::from_millis(1));
     Some(json!({
         "began_unix_ms": timeline.began_wall_ms,

@@ -47,7 +47,8 @@ pub struct Scrubber {
 
 impl Scrubber {
     pub fn new(settings: Storage, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
-        let (clock, position) = (sleeper.clock(), ScrubPosition::default());
+        let clock = sleeper.clock();
+        let position = ScrubPosition::default();
         Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, position }
     }
 
@@ -108,7 +109,8 @@ impl Scrubber {
         for part in parts.into_iter().filter(|part| *part >= first) {
             self.scrub_partition(part, if part == first { offset } else { 0 })?;
         }
-        (self.position.next, self.position.finished_wall_ms) = (None, Some(self.clock.now().wall_ms));
+        self.position.next = None;
+        self.position.finished_wall_ms = Some(self.clock.now().wall_ms);
         self.store();
         self.router.metrics().set_scrub_finished(self.position.finished_wall_ms);
         tracing::info!(

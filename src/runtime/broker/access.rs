@@ -59,7 +59,8 @@ impl Broker {
 /// Splits the distinct ACLs into commits, with those that deny at the end.
 fn in_turns(matched: &[Vec<Acl>]) -> Vec<Vec<&Acl>> {
     let ordered: SortedSet<_> = matched.iter().flatten().map(|acl| (acl.permission == Permission::Deny, acl)).collect();
-    let (mut turns, mut bytes) = (Vec::<Vec<&Acl>>::new(), 0_usize);
+    let mut turns = Vec::<Vec<&Acl>>::new();
+    let mut bytes = 0_usize;
     for (_, acl) in ordered {
         match turns.last_mut() {
             Some(turn) if bytes < BYTES_PER_TURN => turn.push(acl),

@@ -217,10 +217,12 @@ impl Broker {
 
     /// Returns all visible committed offsets. They are read in pages, so that no commit waits for the whole scan.
     pub async fn visible_offsets(&self) -> Result<SortedMap<OffsetKey, VisibleOffset>, Refusal> {
-        let (mut all, mut from) = (SortedMap::new(), None);
+        let mut all = SortedMap::new();
+        let mut from = None;
         loop {
             let page = expect_reply!(Reply::VisibleOffsets, self.query(StateQuery::Offsets(from)).await?)?;
-            let (full, before) = (page.len() >= OFFSETS_PER_QUERY, all.len());
+            let full = page.len() >= OFFSETS_PER_QUERY;
+            let before = all.len();
             from = page.iter().map(|(key, _)| key).max().cloned();
             all.extend(page);
             if !full || all.len() == before {
@@ -231,10 +233,12 @@ impl Broker {
 
     /// Returns the topics that each group's members subscribe to. They are read in pages.
     pub async fn group_topics(&self) -> Result<SortedMap<GroupId, GroupTopics>, Refusal> {
-        let (mut all, mut from) = (SortedMap::new(), None);
+        let mut all = SortedMap::new();
+        let mut from = None;
         loop {
             let page = expect_reply!(Reply::Reads, self.query(StateQuery::Reads(from)).await?)?;
-            let (full, before) = (page.len() >= GROUPS_PER_QUERY, all.len());
+            let full = page.len() >= GROUPS_PER_QUERY;
+            let before = all.len();
             from = page.iter().map(|(group, _)| group).max().cloned();
             all.extend(page);
             if !full || all.len() == before {
@@ -317,7 +321,8 @@ impl Broker {
         let waiting: Vec<(PartitionId, PendingReply<'_>)> =
             parts.iter().map(|part| (*part, self.router().pending_replies.register())).collect();
         let Some((_, first)) = waiting.first() else { return Vec::new() };
-        let (first, parts) = (first.to, waiting.iter().map(|(part, waiting)| (*part, waiting.to)).collect());
+        let first = first.to;
+        let parts = waiting.iter().map(|(part, waiting)| (*part, waiting.to)).collect();
         self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }.into()));
         let mut results = Vec::with_capacity(waiting.len());
         for (_, waiting) in waiting {

@@ -37,8 +37,8 @@ impl Broker {
                 // No reply overtakes an update of topics or ACLs, so both are at least as new as `revision` here.
                 HeartbeatOutcome::NeedsMatch { pattern, revision } => {
                     let permissions = permissions();
-                    let (topics, viewer) =
-                        (self.matching_topics(&pattern, &permissions).await?, permissions.viewer().into());
+                    let topics = self.matching_topics(&pattern, &permissions).await?;
+                    let viewer = permissions.viewer().into();
                     // The permissions may have changed since the request arrived.
                     Arc::make_mut(&mut request).viewer = viewer;
                     Arc::make_mut(&mut request).matched = Some(MatchedTopics { pattern, revision, topics });
@@ -56,7 +56,8 @@ impl Broker {
         let catalog = self.catalog();
         let is_visible =
             |topic: &&Arc<Topic>| permissions.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
-        let (mut topics, mut matched) = (catalog.iter().peekable(), SortedSet::new());
+        let mut topics = catalog.iter().peekable();
+        let mut matched = SortedSet::new();
         loop {
             // It is compiled for each round, so that thousands of waiting requests hold no compiled patterns.
             let pattern = Pattern::compile(text)?;

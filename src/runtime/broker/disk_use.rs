@@ -19,8 +19,8 @@ pub struct DiskUse {
 
 impl Broker {
     pub async fn disk_use(&self, parts: Vec<PartitionId>) -> Result<DiskUse, Refusal> {
-        let (router, permit) =
-            (Arc::clone(self.router()), Arc::clone(&self.reader.reads().sizes).acquire_owned().await);
+        let router = Arc::clone(self.router());
+        let permit = Arc::clone(&self.reader.reads().sizes).acquire_owned().await;
         let scan = move || {
             let sizes: Vec<(PartitionId, Result<u64, StoreError>)> =
                 parts.into_iter().filter_map(|part| Some((part, size_of(&router, part)?))).collect();

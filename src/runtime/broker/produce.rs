@@ -153,7 +153,9 @@ impl Broker {
         verdict.map_err(|refusal| {
             let fenced = refusal == Refusal::ProducerFenced;
             let refusal = if fenced { Refusal::InvalidProducerEpoch } else { refusal };
-            sequence_error(refusal).into_iter().for_each(|error| self.metrics().sequence_error(error));
+            if let Some(error) = sequence_error(refusal) {
+                self.metrics().sequence_error(error);
+            }
             refused(refusal)
         })
     }

@@ -23,14 +23,16 @@ pub(crate) struct AppliedRules {
 impl AppliedRules {
     /// Call this before the roster is read. A member that is not in that roster reads the frame before it gets a lease.
     pub(crate) fn begin(&self, writer: &Writer) {
-        let (frame, mut next) = (writer.rules_frame(), self.next.lock());
+        let frame = writer.rules_frame();
+        let mut next = self.next.lock();
         if next.is_none() && !self.are_rules_in_force(frame) && writer.position() > frame {
             *next = Some((frame, writer.mirror().now().mono_ms));
         }
     }
 
     pub(crate) fn check(&self, writer: &Writer, members: &[Description]) {
-        let (now, (_, own)) = (writer.mirror().now(), writer.mirror().member());
+        let now = writer.mirror().now();
+        let (_, own) = writer.mirror().member();
         let is_harmless = |member: &Description, (frame, since_mono_ms): (i64, i64)| {
             let lease_ms =
                 member.contact.as_ref().filter(|_| !is_in(Bug::SilentMemberNotAwaited)).map(|it| it.lease_ms);

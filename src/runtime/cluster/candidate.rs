@@ -78,7 +78,8 @@ impl Candidate {
         config: Arc<Config>,
         metrics: Arc<Metrics>,
     ) -> Box<Self> {
-        let (now, lease_ms) = (follower.mirror().now(), config.cluster.lease_ms);
+        let now = follower.mirror().now();
+        let lease_ms = config.cluster.lease_ms;
         Box::new(Self {
             follower: Box::new(follower),
             logs: LogFollower::new(Arc::clone(&membership)),
@@ -213,9 +214,12 @@ impl Candidate {
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
             self.catch_up_ms = self.behind_ms(&renewal);
             self.membership.set_current_until(renewal.end_mono_ms);
-            renewal.has_row.then(|| self.membership.renew(renewal.end_mono_ms));
+            if renewal.has_row {
+                self.membership.renew(renewal.end_mono_ms);
+            }
         }
-        let (view, (_, writer)) = (self.membership.view(), self.follower.mirror().member());
+        let view = self.membership.view();
+        let (_, writer) = self.follower.mirror().member();
         let own = view.members.iter().find(|member| member.writer == writer);
         // Two rows show that the leader has another node id, so clients can tell the two apart.
         let is_admitted = own.is_some() && !self.membership.fitness().is_refused();
@@ -226,7 +230,8 @@ impl Candidate {
     }
 
     fn condition(&self) -> Condition {
-        let (standing, is_isolated) = (self.membership.standing(), self.membership.isolation().is_some());
+        let standing = self.membership.standing();
+        let is_isolated = self.membership.isolation().is_some();
         Condition {
             standing,
             is_isolated,

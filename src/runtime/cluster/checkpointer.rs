@@ -127,7 +127,8 @@ impl Checkpointer {
             tracing::debug!(position = finished.at.number, bytes = finished.live_bytes, "checkpoint taken");
             self.leadership.set_problem(Upkeep::Checkpoint, None);
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
-            (self.running, self.untrimmed) = (None, Some(finished.at));
+            self.running = None;
+            self.untrimmed = Some(finished.at);
             self.uncollected = (now.mono_ms >= self.collect_mono_ms).then_some(finished);
             return Ok(0);
         }
@@ -144,8 +145,10 @@ impl Checkpointer {
         if !self.is_due(now) {
             return Ok(if is_trimmed { POLL_MS } else { RETRY_MS });
         }
-        let (writer, (.., changes_before)) = (&self.leadership.writer, self.last_cut);
-        let (appended, changes) = (writer.appended_bytes(), Some(writer.changes()));
+        let writer = &self.leadership.writer;
+        let (.., changes_before) = self.last_cut;
+        let appended = writer.appended_bytes();
+        let changes = Some(writer.changes());
         self.running = Some(Checkpoint::begin(writer)?);
         self.unchanged = if changes == changes_before { self.unchanged.saturating_add(1) } else { 0 };
         self.last_cut = (now.mono_ms, appended, changes);
@@ -161,7 +164,8 @@ impl Checkpointer {
     }
 
     fn is_due(&self, now: Now) -> bool {
-        let (writer, (cut_mono_ms, appended, changes)) = (&self.leadership.writer, self.last_cut);
+        let writer = &self.leadership.writer;
+        let (cut_mono_ms, appended, changes) = self.last_cut;
         let Schedule { interval_ms, journal_bytes, history_ms } = self.schedule;
         let interval_ms = match self.unchanged >= IDLE_CHECKPOINTS && changes == Some(writer.changes()) {
             _ if writer.journal_bytes() > journal_bytes / 2 || writer.mirror().is_cache_full() => {

@@ -40,10 +40,9 @@ impl State {
 
     /// Fails the reads in progress, and the next consumer has the log opened again.
     pub(super) fn void(&mut self, part: PartitionId) {
-        self.wanted
-            .remove(&part)
-            .into_iter()
-            .for_each(|it| it.shared.publish(Published::unavailable(Availability::Gone)));
+        if let Some(it) = self.wanted.remove(&part) {
+            it.shared.publish(Published::unavailable(Availability::Gone));
+        }
     }
 }
 

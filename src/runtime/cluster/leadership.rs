@@ -94,8 +94,8 @@ pub struct Leadership {
 
 impl Leadership {
     pub fn new(writer: Arc<Writer>, membership: Arc<Membership>, settings: &Cluster) -> Self {
-        let (lease_ms, wants_standby) =
-            (settings.lease_ms, settings.database_replication == DatabaseReplication::Standby);
+        let lease_ms = settings.lease_ms;
+        let wants_standby = settings.database_replication == DatabaseReplication::Standby;
         let last_read_mono_ms = Some(writer.mirror().now().mono_ms);
         let roster_gaps = Mutex::new(RosterGaps { last_read_mono_ms, ..RosterGaps::default() });
         Self {
@@ -203,7 +203,8 @@ impl Leadership {
     /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
     /// only `cluster.relax_acls` allows.
     fn update_strictness(&self, roster: &Roster, view: &View) -> Result<(), StoreError> {
-        let (stored, own) = (self.writer.mirror().strictness(), self.membership.settings().strictness);
+        let stored = self.writer.mirror().strictness();
+        let own = self.membership.settings().strictness;
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
         let least = of_members.iter().copied().fold(own, Ord::min);
         let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.mirror().now().mono_ms);
@@ -224,8 +225,8 @@ impl Leadership {
 
     /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
     fn tidy_roster(&self, roster: &Roster, view: &View) -> Result<(), Unavailable> {
-        let (requested, wall_ms) =
-            (std::mem::take(&mut *self.to_unregister.lock()), self.writer.mirror().now().wall_ms);
+        let requested = std::mem::take(&mut *self.to_unregister.lock());
+        let wall_ms = self.writer.mirror().now().wall_ms;
         for row in &roster.absent {
             let stopped_ms = stopped_since(row).map(|since_ms| wall_ms.saturating_sub(since_ms));
             if requested.contains(&row.node) || stopped_ms.is_some_and(|ms| ms >= REGISTERED_MS) {
@@ -248,7 +249,8 @@ impl Leadership {
 
     /// Blocks until the next announcement is wanted, and returns how long to pause before it.
     pub fn await_announcement(&self) -> u64 {
-        let (mut is_wanted, pause) = (self.is_roster_wanted.lock(), announce_ms(self.lease_ms).unsigned_abs());
+        let mut is_wanted = self.is_roster_wanted.lock();
+        let pause = announce_ms(self.lease_ms).unsigned_abs();
         let is_idle = |is_wanted: &mut bool| !*is_wanted && !self.applied_rules.is_awaited();
         self.roster_wanted.wait_while_for(&mut is_wanted, is_idle, Duration::from_millis(pause));
         *is_wanted = false;
@@ -314,7 +316,8 @@ impl Leadership {
 
     /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
     pub fn upgrade(&self) -> Result<u8, String> {
-        let (members, current) = (self.membership.view().members, self.writer.mirror().format());
+        let members = self.membership.view().members;
+        let current = self.writer.mirror().format();
         let newest = members.iter().map(|member| member.format).fold(current, u8::max);
         if let Some(old) = members.iter().find(|it| it.format < newest && !is_in(Bug::UpgradedWithoutAllMembers)) {
             let Description { node, release, .. } = old;

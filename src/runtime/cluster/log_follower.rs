@@ -97,7 +97,8 @@ impl Opening {
         if dir_owner(&*self.view, Path::new(&dir))? != DirOwner::Topic(self.topic.id) {
             return Err(StoreError::Busy(format!("{dir} is not created yet")));
         }
-        let (view, mut producers) = (Arc::clone(&self.view), Rebuild::of(self.row.log_start, now));
+        let view = Arc::clone(&self.view);
+        let mut producers = Rebuild::of(self.row.log_start, now);
         let facts = LogFacts::after_crash(&self.row, &self.starts);
         let (log, opened) =
             Log::open(Arc::<View>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
@@ -134,7 +135,8 @@ impl OpenLog {
     /// Every batch of a view is confirmed, so its end is the high watermark.
     fn published(&self, row: &PartitionRow) -> Published {
         // The row can be newer than an outdated view.
-        let (start, end) = (row.log_start.min(self.log.next_offset()), self.log.next_offset());
+        let start = row.log_start.min(self.log.next_offset());
+        let end = self.log.next_offset();
         let last_stable = self.producers.engine.first_unstable().map_or(end, |first| first.max(start).min(end));
         Published::open(start, end, last_stable, None)
     }
@@ -176,7 +178,9 @@ impl Followed {
 
 impl LogFollower {
     pub fn new(membership: Arc<Membership>) -> Self {
-        let (logs, rows, unread) = (SortedMap::new(), SortedMap::new(), CatalogChange::Topics);
+        let logs = SortedMap::new();
+        let rows = SortedMap::new();
+        let unread = CatalogChange::Topics;
         Self { membership, logs, rows, starts: None, unread, rests_until_mono_ms: i64::MIN, sweep_mono_ms: i64::MIN }
     }
 
@@ -192,21 +196,27 @@ impl LogFollower {
         if self.unread >= matters && now.mono_ms >= self.rests_until_mono_ms {
             self.read_catalog(follower.mirror())?;
         }
-        let (rows, logs) = (&self.rows, &self.membership.logs);
+        let rows = &self.rows;
+        let logs = &self.membership.logs;
         self.logs.retain(|part, log| {
             let is_readable = log.follow(rows.get(part), now);
-            (!is_readable).then(|| logs.state.lock().void(*part));
+            if !is_readable {
+                logs.state.lock().void(*part);
+            }
             is_readable
         });
         // A view must be as new as its row.
         let Some(starts) = self.starts.as_ref().filter(|_| self.unread == CatalogChange::None) else {
             return Ok(Vec::new());
         };
-        let (catalog, mirror) = (logs.catalog(), follower.mirror());
+        let catalog = logs.catalog();
+        let mirror = follower.mirror();
         let opening = |(part, log): (&PartitionId, &mut Followed)| {
-            let (topic, row) = (Arc::clone(catalog.part(*part)?.0), *rows.get(part)?);
+            let topic = Arc::clone(catalog.part(*part)?.0);
+            let row = *rows.get(part)?;
             let view = Arc::new(View::for_reading(mirror, &partition_dir(topic.name.as_str(), row.index)));
-            let (shared, starts) = (Arc::clone(&log.shared), starts.at(topic.leader_epoch(starts.current())));
+            let shared = Arc::clone(&log.shared);
+            let starts = starts.at(topic.leader_epoch(starts.current()));
             log.rests_until_mono_ms = None;
             Some(Opening { part: *part, shared, mirror: Arc::clone(mirror), view, topic, row, starts })
         };
@@ -233,11 +243,16 @@ impl LogFollower {
 
     fn read_catalog(&mut self, mirror: &Mirror) -> Result<(), StoreError> {
         let began = mirror.now();
-        let ((rows, starts), incarnation) = (mirror.logs()?, mirror.incarnation()?);
-        let (catalog, highest_epoch) = (Arc::new(Catalog::of(rows.topics)), mirror.highest_epoch()?);
-        (self.rows, self.starts, self.unread) = (rows.parts.into_iter().collect(), Some(starts), CatalogChange::None);
+        let (rows, starts) = mirror.logs()?;
+        let incarnation = mirror.incarnation()?;
+        let catalog = Arc::new(Catalog::of(rows.topics));
+        let highest_epoch = mirror.highest_epoch()?;
+        self.rows = rows.parts.into_iter().collect();
+        self.starts = Some(starts);
+        self.unread = CatalogChange::None;
         let mut state = self.membership.logs.state.lock();
-        (state.catalog, state.incarnation) = (catalog, incarnation);
+        state.catalog = catalog;
+        state.incarnation = incarnation;
         state.highest_epoch = highest_epoch;
         let is_ended =
             |(part, it): &(&PartitionId, &Wanted)| state.leader_epoch(**part) != Some(it.shared.leader_epoch);
@@ -276,7 +291,9 @@ impl LogFollower {
         followed.shared.publish(open.published(row));
         if followed.open.replace(open).is_some() {
             let mut state = self.membership.logs.state.lock();
-            state.wanted.get_mut(&part).into_iter().for_each(|it| it.shared = Arc::clone(&followed.shared));
+            if let Some(it) = state.wanted.get_mut(&part) {
+                it.shared = Arc::clone(&followed.shared);
+            }
             shared.retire();
         }
     }
@@ -286,6 +303,8 @@ impl Drop for LogFollower {
     fn drop(&mut self) {
         let mut state = self.membership.logs.state.lock();
         state.catalog = Arc::default();
-        state.wanted.keys().copied().collect::<Vec<_>>().into_iter().for_each(|part| state.void(part));
+        for part in state.wanted.keys().copied().collect::<Vec<_>>() {
+            state.void(part);
+        }
     }
 }

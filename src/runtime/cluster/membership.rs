@@ -191,7 +191,9 @@ impl Membership {
     }
 
     pub(super) fn set_members(&self, roster: &Roster) {
-        let (members, now_ms, mut away) = (Description::all(roster), self.timing.now().mono_ms, self.away.lock());
+        let members = Description::all(roster);
+        let now_ms = self.timing.now().mono_ms;
+        let mut away = self.away.lock();
         let mut idle: Vec<Description> = members.iter().filter(|member| !member.serves()).cloned().collect();
         idle.extend(roster.absent.iter().filter_map(Description::of));
         *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
@@ -355,7 +357,9 @@ impl Membership {
 
     /// Records the outcome of an attempt to open a tunnel to the leader.
     pub fn set_reached(&self, lead: Lead, failure: Option<String>) {
-        failure.is_none().then(|| self.was_reached.get_or_init(|| ()));
+        if failure.is_none() {
+            self.was_reached.get_or_init(|| ());
+        }
         let mut unreached = self.unreached.lock();
         let since = unreached.take().filter(|(then, ..)| *then == lead).map(|(_, since, _)| since);
         *unreached = failure.map(|why| (lead, since.unwrap_or_else(|| self.timing.now().mono_ms), why));
@@ -397,7 +401,8 @@ impl Membership {
         if !view.is_open {
             return Readiness { ready: false, reasons: vec![self.status.lock().clone()] };
         }
-        let (outage, unreached) = (self.outage(), self.isolation());
+        let outage = self.outage();
+        let unreached = self.isolation();
         let cold = self.cold.lock().clone().or_else(|| self.bucket_outage.why());
         // A rolling upgrade replaces an older leader only after its followers are ready.
         let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());

@@ -19,7 +19,8 @@ struct Metered<T> {
 }
 
 pub fn metered_journal(connect: Connect, metrics: &Arc<Metrics>, clock: &Clock) -> Connect {
-    let (metrics, clock) = (Arc::clone(metrics), clock.clone());
+    let metrics = Arc::clone(metrics);
+    let clock = clock.clone();
     Arc::new(move || Box::new(Metered { inner: connect(), metrics: Arc::clone(&metrics), clock: clock.clone() }))
 }
 
@@ -41,7 +42,8 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
     }
 
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
-        let (began, appended) = (self.clock.exact(), self.inner.append(after, row));
+        let began = self.clock.exact();
+        let appended = self.inner.append(after, row);
         match appended {
             Ok(true) => self.metrics.frame_confirmed(row.body.len(), self.clock.exact().saturating_sub(began)),
             Ok(false) | Err(_) => self.metrics.append_failed(),

@@ -114,7 +114,8 @@ fn announce_ms(lease_ms: i64) -> i64 {
 
 /// Publishes what leaders and followers both know.
 fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
-    let (counts, served) = (mirror.counts(), membership.logs.served());
+    let counts = mirror.counts();
+    let served = membership.logs.served();
     metrics.set_cluster(&ClusterGauges {
         node_id: mirror.member().0,
         format: mirror.format(),

@@ -75,7 +75,8 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
     /// Waits until letters are owed, and sends one batch of each window. A window that fails does not hold up the others.
     pub async fn pass(&mut self) -> Result<Pass, Refusal> {
         self.ask(ShareCommand::AwaitLetters).await?;
-        let (mut pass, mut after) = (Pass::default(), None);
+        let mut pass = Pass::default();
+        let mut after = None;
         loop {
             let reply = expect_reply!(Reply::Share, self.ask(ShareCommand::NextLetters(after)).await?)?;
             let Some(owed) = expect_reply!(ShareReply::Owed, *reply)? else { return Ok(pass) };
@@ -148,12 +149,14 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         settings: &LogSettings,
     ) -> Result<(), Refusal> {
         let PendingBatch { to, producer, .. } = *pending_batch;
-        let (wall_ms, records) = (self.calls.wall_ms(), packed.letters);
+        let wall_ms = self.calls.wall_ms();
+        let records = packed.letters;
         let letters =
             build::Batch { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
         let bytes = letters.encode().ok_or(Refusal::MessageTooLarge)?;
         drop(letters);
-        let (header, timestamp_type) = (Header::read(&bytes).ok_or(Refusal::CorruptMessage)?, settings.timestamp_type);
+        let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
+        let timestamp_type = settings.timestamp_type;
         let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
         match self.calls.append(to, batch).await {
             Ok(()) => self.report(owed, LetterReport::Arrived(producer)).await,

@@ -65,15 +65,18 @@ impl BrokerCalls for OnBroker {
     }
 
     async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal> {
-        let (log, broker, max_bytes) =
-            (self.broker.reader().readable(from).await?, Arc::clone(&self.broker), self.max_batch_bytes);
+        let log = self.broker.reader().readable(from).await?;
+        let broker = Arc::clone(&self.broker);
+        let max_bytes = self.max_batch_bytes;
         let packed = blocking(move || copy_records(&broker, &log, packing, max_bytes));
         let packed = packed.await.map_err(|_stopping| Refusal::NotCoordinator)??;
         if packed.bare > 0
             && let Some(silenced) = admitted(&self.broker, NOT_COPIED)
         {
-            let (origin, first_offset) = (&packed.origin, packed.runs.first().map(|run| run.offsets.start));
-            let (group, topic) = (origin.group.as_str(), origin.topic.as_str());
+            let origin = &packed.origin;
+            let first_offset = packed.runs.first().map(|run| run.offsets.start);
+            let group = origin.group.as_str();
+            let topic = origin.topic.as_str();
             tracing::warn!(
                 group,
                 topic,

@@ -131,7 +131,8 @@ impl FencingLog {
 
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
     pub(crate) fn previous(&self, fencing: &Fencing) -> Option<PreviousClient> {
-        let (old, new) = (fencing.old_client.as_ref()?, fencing.new_client.as_ref()?);
+        let old = fencing.old_client.as_ref()?;
+        let new = fencing.new_client.as_ref()?;
         if fencing.reason != FencingReason::InitProducerId || old.client == *new {
             return None;
         }

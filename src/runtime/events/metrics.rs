@@ -89,7 +89,9 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
             if !fencing.is_idle_takeover() {
                 metrics.fenced(fencing.reason);
             }
-            previous.into_iter().for_each(|previous| metrics.taken_over(previous));
+            if let Some(previous) = previous {
+                metrics.taken_over(previous);
+            }
         }
         Event::Orphan { durability: Durability::Strict, .. } => {
             metrics.invariant_violated(Invariant::OrphanTransaction)

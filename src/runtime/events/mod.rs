@@ -220,7 +220,9 @@ impl Events {
     }
 
     pub fn count_refused_batch(&self, refusal: Refusal) {
-        sequence_error(refusal).into_iter().for_each(|error| self.metrics.sequence_error(error));
+        if let Some(error) = sequence_error(refusal) {
+            self.metrics.sequence_error(error);
+        }
     }
 
     /// Logs how many fencing lines the rate limit has suppressed. Call it periodically.
@@ -233,7 +235,8 @@ impl Events {
     fn log(&self, event: &Event<'_>) {
         match event {
             Event::Decided { id, decision, .. } if decision.cause != EndCause::Client => {
-                let (Decision { outcome, cause, open_ms, .. }, trace_id) = (decision, self.trace_id(id));
+                let Decision { outcome, cause, open_ms, .. } = decision;
+                let trace_id = self.trace_id(id);
                 tracing::info!(
                     transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id,
                     "transaction ended by the broker"
@@ -256,11 +259,14 @@ impl Events {
                 "open transaction without an owner found in a log; closed with an abort marker"
             ),
             Event::EndedByAdminMarker { producer, part } => {
-                let (producer_id, epoch) = (producer.id, producer.epoch);
+                let producer_id = producer.id;
+                let epoch = producer.epoch;
                 tracing::warn!(producer_id, epoch, part = part.0, "open transaction ended by an operator's marker");
             }
             Event::StaleCoordinator { producer, part, coordinator_epoch } => {
-                let (producer_id, epoch, part) = (producer.id, producer.epoch, part.0);
+                let producer_id = producer.id;
+                let epoch = producer.epoch;
+                let part = part.0;
                 tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
             }
             Event::UnguardedOffsets { id, group } => self.log_unguarded(id, group),
@@ -293,8 +299,10 @@ impl Events {
 
 /// A member that leaves is routine. One that is removed gets a warning, because it may have half-processed records.
 fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
-    let (group, member_id) = (group.as_str(), member.id.as_str());
-    let (client_id, host) = (&*member.client_id, member.client_host.trim_start_matches('/'));
+    let group = group.as_str();
+    let member_id = member.id.as_str();
+    let client_id = &*member.client_id;
+    let host = member.client_host.trim_start_matches('/');
     match why {
         DepartureReason::Left(reason) => tracing::info!(
             ?group,
@@ -318,7 +326,8 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
 /// This line is the only trace of the records, so it has no rate limit of its own.
 fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, dropped }: &Buried) {
     let Some(why) = dropped else { return };
-    let (group, topic) = (group.as_str(), topic.as_str());
+    let group = group.as_str();
+    let topic = topic.as_str();
     for cause in [Cause::Rejected, Cause::Exhausted] {
         let runs: Vec<DeadRun> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
         let range = |run: &DeadRun| match (run.offsets.start, run.offsets.end - 1) {
@@ -326,7 +335,8 @@ fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, d
             (first, last) => format!("{first}-{last}"),
         };
         if !runs.is_empty() {
-            let (records, offsets) = (DeadRun::records(&runs), runs.iter().map(range).collect::<Vec<_>>().join(","));
+            let records = DeadRun::records(&runs);
+            let offsets = runs.iter().map(range).collect::<Vec<_>>().join(",");
             tracing::warn!(
                 ?group, topic, partition, %offsets, records, cause = cause.name(),
                 "a share group gave up on records, and they have no dead letters because {why}"

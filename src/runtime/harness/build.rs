@@ -160,7 +160,8 @@ impl Harness {
     pub fn recover(&mut self, clean: bool) -> Result<(Partitions, Coordinator), StoreError> {
         if let Db::Cluster { take_over, writer } = &mut self.db {
             let (leader, cache) = take_over(self.now);
-            (*writer, self.disk) = (Some(leader), cache);
+            *writer = Some(leader);
+            self.disk = cache;
         }
         if self.unrecorded_failure.is_some() {
             this_boot::forget(&self.disk)?;
@@ -169,12 +170,14 @@ impl Harness {
         let disk = self.log_disk();
         let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
         let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;
-        let (starts, clean) = (boot.starts, boot.clean);
+        let starts = boot.starts;
+        let clean = boot.clean;
         self.incarnation = starts.current();
         let settings = coordinator_settings(&self.options, self.incarnation);
         let limits = CoordinatorLimits { portions: self.options.portions, ..CoordinatorLimits::default() };
         let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now).with_limits(limits);
-        let (durability, is_replicated) = (self.options.durability, self.options.is_cluster);
+        let durability = self.options.durability;
+        let is_replicated = self.options.is_cluster;
         let storage = CommitStorage {
             disk: Arc::clone(&disk),
             space,
@@ -185,13 +188,16 @@ impl Harness {
         self.part_settings = PartitionSettings { this_boot, ..settings_with(&self.options, &starts, journal, storage) };
         self.catalog = Arc::clone(coordinator.stored_catalog());
         let dirs = |topic: &Arc<Topic>| {
-            let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
+            let name = topic.name.clone();
+            let id = topic.id;
+            let count = topic.partition_count();
             (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
         };
         let known: SortedMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
         remove_leftovers(&*disk, &starts, &known)?;
         let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
-        let (options, catalog) = (self.options, Arc::clone(&self.catalog));
+        let options = self.options;
+        let catalog = Arc::clone(&self.catalog);
         let of = |_: PartitionId, row: &PartitionRow| {
             source(&disk, &options, &catalog, row).map(|source| PartitionSource { clean, ..source })
         };

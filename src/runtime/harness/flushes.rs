@@ -38,7 +38,9 @@ impl Harness {
         let written = self.commits().write(&frame, &mut Vec::new(), |left| outbox.extend(left));
         if self.survives(written) {
             self.record(|| format!("frame {}", frame.last_entry));
-            outbox.into_iter().for_each(|outgoing| self.deliver(outgoing));
+            for outgoing in outbox {
+                self.deliver(outgoing);
+            }
         }
     }
 
@@ -90,14 +92,17 @@ impl Harness {
     pub fn sync_part(&mut self, part: PartitionId) {
         let Some(entry) = self.parts.get_mut(&part).filter(|_| self.broken.is_none()) else { return };
         let Some(syncing) = entry.sync.take() else { return };
-        let (shared, mut outbox) = (Arc::clone(&entry.shared), Vec::new());
+        let shared = Arc::clone(&entry.shared);
+        let mut outbox = Vec::new();
         if !self.survives(syncing.job.run()) {
             return;
         }
         let next = self.commits().flushed(&shared, &syncing, &mut outbox);
         self.parts.get_mut(&part).expect("a partition").sync = next;
         self.record(|| format!("sync {} published {:?}", part.0, shared.published()));
-        outbox.into_iter().for_each(|outgoing| self.deliver(outgoing));
+        for outgoing in outbox {
+            self.deliver(outgoing);
+        }
     }
 
     /// Whether the process is still running after a step with this result.

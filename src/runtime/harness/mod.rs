@@ -155,7 +155,9 @@ impl Harness {
                 self.take_frame();
             }
         }
-        self.commits().commit(turn).into_iter().for_each(|outgoing| self.deliver(outgoing));
+        for outgoing in self.commits().commit(turn) {
+            self.deliver(outgoing);
+        }
     }
 
     /// A partition takes everything in its mailbox.
@@ -180,7 +182,9 @@ impl Harness {
         {
             entry.sync = Some(flush);
         }
-        turn.at_once.into_iter().for_each(|outgoing| self.deliver(outgoing));
+        for outgoing in turn.at_once {
+            self.deliver(outgoing);
+        }
     }
 
     /// Runs the coordinator's idle work.
@@ -306,7 +310,9 @@ impl Harness {
             let Some(mut entry) = self.parts.remove(part) else { continue };
             entry.mailbox.push_back(PartitionMessage::Drop);
             let turn = entry.lifecycle.turn(entry.mailbox.drain(..).collect(), self.now).expect("dropped");
-            turn.at_once.into_iter().for_each(|outgoing| self.deliver(outgoing));
+            for outgoing in turn.at_once {
+                self.deliver(outgoing);
+            }
         }
         self.catalog = update.catalog;
         let listed = self.catalog.iter().flat_map(|topic| topic.parts.iter());

@@ -102,7 +102,9 @@ impl Harness {
 
     pub fn send_stage(&mut self, name: &str, producer: Producer, of: &str, offset: (PartitionId, Offset)) -> ReplyTo {
         let offsets = vec![(offset.0, at(offset.1))];
-        let (id, group, claim) = (id(name), group(of), no_member());
+        let id = id(name);
+        let group = group(of);
+        let claim = no_member();
         self.send(Command::StageOffsets(StageOffsets {
             id,
             producer,
@@ -115,7 +117,9 @@ impl Harness {
     }
 
     pub fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
-        let (group, claim, offsets) = (group(of), no_member(), vec![(part, at(offset))]);
+        let group = group(of);
+        let claim = no_member();
+        let offsets = vec![(part, at(offset))];
         self.send(Command::CommitOffsets(CommitOffsets {
             group,
             claim,

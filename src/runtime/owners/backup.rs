@@ -204,8 +204,11 @@ impl Backups {
         if active.is_some() {
             return Err(BackupRefusal::Busy);
         }
-        let (number, until_mono_ms) = (now.wall_ms, now.mono_ms.saturating_add(LEASE_MS));
-        let (segments, dirs, cuts) = (SortedSet::new(), Vec::new(), Vec::new());
+        let number = now.wall_ms;
+        let until_mono_ms = now.mono_ms.saturating_add(LEASE_MS);
+        let segments = SortedSet::new();
+        let dirs = Vec::new();
+        let cuts = Vec::new();
         *active = Some(ActiveBackup { number, until_mono_ms, meta: MetaCopy::Wanted, segments, dirs, cuts });
         self.is_active.store(true, Ordering::Release);
         Ok(number)
@@ -227,7 +230,8 @@ impl Backups {
                 let log_bytes = coordinator.wal_bytes()?;
                 let parts = list_files(&unopened);
                 drop(write_gate);
-                let (wall_ms, pause) = (clock.now().wall_ms, clock.exact().saturating_sub(began));
+                let wall_ms = clock.now().wall_ms;
+                let pause = clock.exact().saturating_sub(began);
                 Some(parts.map(|parts| BackupPoint { number, wall_ms, pause, log_bytes, parts }))
             }
         };

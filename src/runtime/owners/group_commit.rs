@@ -196,10 +196,16 @@ impl GroupCommit {
             let send = if background.contains(&part) { Outgoing::Background } else { Outgoing::Partition };
             if is_safe { &mut at_once } else { &mut held }.push(send(part, PartitionMessage::WriteMarkers(requests)));
         }
-        let (entry, groups_entry, mut outbox) = (state.rows_entry, state.groups_entry, Vec::new());
+        let entry = state.rows_entry;
+        let groups_entry = state.groups_entry;
+        let mut outbox = Vec::new();
         drop(state);
-        held.into_iter().for_each(|outgoing| self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox));
-        heartbeats.into_iter().for_each(|reply| self.wait(groups_entry, Waiter::Outgoing(reply), &mut outbox));
+        for outgoing in held {
+            self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox);
+        }
+        for reply in heartbeats {
+            self.wait(groups_entry, Waiter::Outgoing(reply), &mut outbox);
+        }
         if outbox.is_empty() {
             return at_once;
         }
@@ -354,7 +360,8 @@ impl GroupCommit {
     /// Returns `None` after [`close`](Self::close).
     pub(crate) fn await_frame(&self) -> Option<Frame> {
         let mut state = self.state.lock();
-        let (mut is_overdue, mut has_stalled) = (false, false);
+        let mut is_overdue = false;
+        let mut has_stalled = false;
         loop {
             if state.journal.is_settlement_due() {
                 self.settler.notify_one();
@@ -398,7 +405,9 @@ impl GroupCommit {
         self.state.lock().journal.written(frame);
         self.waiters.advance_with(frame.last_entry, |waiters| {
             let mut outbox = Vec::with_capacity(2 * waiters.len());
-            waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
+            for waiter in waiters {
+                waiter.release(&mut outbox);
+            }
             deliver(outbox);
         });
         Ok(())

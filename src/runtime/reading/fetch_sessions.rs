@@ -80,7 +80,8 @@ impl FetchSession<'_> {
     /// Stores the session for the next request, and returns its id or 0. For a new session it calls `make`, which must
     /// include the response for every partition.
     pub fn end(mut self, make: impl FnOnce() -> SessionPartitions) -> i32 {
-        let (fetches, now_ms) = (&self.reader.fetches, self.reader.clock().now().mono_ms);
+        let fetches = &self.reader.fetches;
+        let now_ms = self.reader.clock().now().mono_ms;
         match mem::replace(&mut self.begun, FetchKind::Sessionless) {
             FetchKind::Sessionless => 0,
             FetchKind::Full => {

@@ -32,7 +32,9 @@ impl FetchReader {
 
     /// Reads the batch that has this header. The caller accounts for its memory.
     pub fn read_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
-        let (from, limit, size) = (header.base_offset, header.next_offset(), header.size().unwrap_or(0));
+        let from = header.base_offset;
+        let limit = header.next_offset();
+        let size = header.size().unwrap_or(0);
         let request =
             LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
         match self.check_retained(log, ReadAt::batch(header.last_offset()), log.reader()?.read(&request))? {

@@ -41,7 +41,8 @@ impl Meter<'_> {
     /// Counts `bytes`, and returns the throttle time in milliseconds. The caller must impose it, because it is reported
     /// to the operator here.
     pub fn charge(&self, bytes: usize) -> i32 {
-        let (throttling, now) = (&self.reader.throttling, self.reader.clock().now());
+        let throttling = &self.reader.throttling;
+        let now = self.reader.clock().now();
         let throttle_ms = throttling.usage.lock().charge(self.account, self.bytes_per_second, bytes, now.mono_ms);
         if throttle_ms > 0 {
             let (quota, what) = match self.direction {
@@ -50,7 +51,8 @@ impl Meter<'_> {
             };
             self.reader.metrics().throttled(quota, throttle_ms);
             if let Some(silenced) = throttling.log.admits(what, now) {
-                let (principal, client_id) = (self.principal.as_str(), format!("{:.255}", self.client_id));
+                let principal = self.principal.as_str();
+                let client_id = format!("{:.255}", self.client_id);
                 let bytes_per_second = self.bytes_per_second;
                 tracing::info!(?principal, ?client_id, bytes_per_second, throttle_ms, silenced, "{what}");
             }

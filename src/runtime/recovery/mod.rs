@@ -83,7 +83,8 @@ impl PartitionRecovery<'_> {
     fn recover(&mut self, partitions: &Partitions) -> Result<(), StoreError> {
         let mut recovered = self.open(partitions)?;
         if !self.clean {
-            let (opened, damaged) = (recovered.opened.len(), recovered.damaged.len());
+            let opened = recovered.opened.len();
+            let damaged = recovered.damaged.len();
             let bytes = self.settings.events.metrics().log_verified_bytes();
             tracing::info!(
                 opened,
@@ -106,7 +107,9 @@ impl PartitionRecovery<'_> {
             partitions.add_unopened(part, source, self.open_in(part), backlog);
             let oldest_open = self.oldest_in(part);
             let view = Published { oldest_open, ..Published::unavailable(Availability::Unloaded) };
-            partitions.slot(part).into_iter().for_each(|slot| slot.shared.publish(view));
+            if let Some(slot) = partitions.slot(part) {
+                slot.shared.publish(view);
+            }
         }
         Ok(())
     }
@@ -121,15 +124,16 @@ impl PartitionRecovery<'_> {
         for (part, row) in parts {
             let Some(mut source) = (self.source)(part, &row) else { continue };
             let ReplayedLog { end, damage } = self.replayed.get(&part).cloned().unwrap_or_default();
-            (source.durable_end, source.replay_error) =
-                (durable_ends.get(&part).map_or(end, |sealed_end| end.max(*sealed_end)), damage);
+            source.durable_end = durable_ends.get(&part).map_or(end, |sealed_end| end.max(*sealed_end));
+            source.replay_error = damage;
             if needed.contains(&part) || source.replay_error.is_some() {
                 sources.push((part, source));
             } else {
                 partitions.add(part, source);
             }
         }
-        let (settings, now) = (self.settings, self.now);
+        let settings = self.settings;
+        let now = self.now;
         let load = |(part, source): (PartitionId, PartitionSource)| {
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(settings)));
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
@@ -190,10 +194,9 @@ impl PartitionRecovery<'_> {
         for (decision_id, pending) in self.coordinator.pending_decisions() {
             let began = self.coordinator.decided_txn_start_ms(decision_id, pending);
             for part in pending.parts.keys() {
-                opened
-                    .get_mut(part)
-                    .into_iter()
-                    .for_each(|opened| opened.owner.set_txn_start(pending.marker.id, began));
+                if let Some(opened) = opened.get_mut(part) {
+                    opened.owner.set_txn_start(pending.marker.id, began);
+                }
             }
         }
     }
@@ -273,7 +276,8 @@ impl PartitionRecovery<'_> {
     fn grant(&mut self, opened: &mut SortedMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
         let mut grants: SortedMap<PartitionId, Vec<PartitionMessage>> = SortedMap::new();
         for (id, txn, ongoing) in self.coordinator.open_transactions() {
-            let (txn_no, started_wall_ms) = (ongoing.number, ongoing.started_wall_ms);
+            let txn_no = ongoing.number;
+            let started_wall_ms = ongoing.started_wall_ms;
             let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
             for part in ongoing.parts.iter() {
                 grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));

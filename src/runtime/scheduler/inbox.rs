@@ -112,7 +112,8 @@ impl Inbox {
     /// Has the next round take the messages if all are light, and otherwise the coordinator's thread.
     pub fn request_turn(&self, router: &Router) {
         let state = self.state.lock();
-        let (are_light, urgency) = (state.messages.are_light(), state.messages.urgency());
+        let are_light = state.messages.are_light();
+        let urgency = state.messages.urgency();
         drop(state);
         if !(are_light && router.rounds.offer_coordinator(urgency)) {
             self.changed.notify();

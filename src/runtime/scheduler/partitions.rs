@@ -60,7 +60,8 @@ impl Slot {
 
     /// Takes the first messages, as far as they are light together.
     fn take_light(&self) -> Vec<PartitionMessage> {
-        let (mut mailbox, mut bytes) = (self.mailbox.lock(), 0_usize);
+        let mut mailbox = self.mailbox.lock();
+        let mut bytes = 0_usize;
         mailbox.is_in_turn = true;
         let is_too_much = |message: &PartitionMessage| {
             bytes = bytes.saturating_add(message.light_bytes().unwrap_or(usize::MAX));
@@ -607,7 +608,9 @@ impl Partitions {
     }
 
     fn resume(&self, flushes: Vec<(Arc<Slot>, Box<PendingFlush>)>) {
-        flushes.into_iter().for_each(|(slot, flush)| self.work.push(Work::Flush(slot, flush)));
+        for (slot, flush) in flushes {
+            self.work.push(Work::Flush(slot, flush));
+        }
     }
 
     /// Gives a turn to each partition that remembers producers, if that is due after `idle_ms`, and returns whether it was.

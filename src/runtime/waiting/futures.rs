@@ -101,7 +101,8 @@ pub async fn first<F: Future>(futures: Vec<F>) -> F::Output {
 
 /// Awaits `step`, and also returns whether it was not ready at once.
 pub async fn noting_wait<T>(step: impl Future<Output = T>) -> (T, bool) {
-    let (mut step, mut has_waited) = (pin!(step), false);
+    let mut step = pin!(step);
+    let mut has_waited = false;
     poll_fn(|context| {
         let polled = step.as_mut().poll(context).map(|done| (done, has_waited));
         has_waited = true;
@@ -132,7 +133,8 @@ impl Wake for Flagged {
 
 /// Awaits a rare event beside busy work, without polling it each time that the work is polled.
 pub async fn when_woken<T>(event: impl Future<Output = T>) -> T {
-    let (mut event, mut task) = (pin!(event), Waker::noop().clone());
+    let mut event = pin!(event);
+    let mut task = Waker::noop().clone();
     let flagged = Arc::new(Flagged(AtomicBool::new(true), Mutex::new(task.clone())));
     let waker = Waker::from(Arc::clone(&flagged));
     poll_fn(|context| {

@@ -119,12 +119,14 @@ impl<B: Content> Entry<B> {
 /// Takes one entry from the front of a frame's content.
 pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>> {
     let mut reader = Reader::new(content);
-    let (kind, mut body) = (reader.u8()?, Reader::new(reader.blob()?));
+    let kind = reader.u8()?;
+    let mut body = Reader::new(reader.blob()?);
     *content = reader.rest();
     match kind {
         ROWS => Some(Entry::Rows(body.rest())),
         LOG => {
-            let (part, base) = (PartitionId(body.i64()?), body.i64()?);
+            let part = PartitionId(body.i64()?);
+            let base = body.i64()?;
             let end = LogPosition { base, pos: body.u64()?, offset: body.i64()? };
             (body.rest().len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body.rest() })
         }
@@ -147,7 +149,9 @@ pub(super) fn encode<'a, B: Content>(header: FrameHeader, entries: &[Entry<B>], 
     let start = align(buffer, frame_bytes(content_bytes));
     buffer.put_slice(MAGIC);
     buffer.put_u32(0);
-    [header.id, header.number, header.first, header.settled].into_iter().for_each(|field| buffer.put_u64(field));
+    for field in [header.id, header.number, header.first, header.settled] {
+        buffer.put_u64(field);
+    }
     buffer.put_u32(u32::try_from(content_bytes).unwrap_or(u32::MAX));
     for entry in entries {
         entry.encode(buffer);

@@ -143,7 +143,8 @@ impl Journal {
 
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
     pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<AssignedBatch>) -> u64 {
-        let (end, batches) = (job.position(), Held::Batches { size: AssignedBatch::size_of(&batches), batches });
+        let end = job.position();
+        let batches = Held::Batches { size: AssignedBatch::size_of(&batches), batches };
         // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
         self.unsettled_logs.insert(part, job);
         self.push(Queued::Entry(Entry::Log { part, end, batches }))
@@ -192,7 +193,8 @@ impl Journal {
             None => None,
         };
         let mut free_bytes = slot.as_ref().map_or(usize::MAX, |slot| slot.free_bytes);
-        let (mut flushes_rows, mut forgotten) = (false, Vec::new());
+        let mut flushes_rows = false;
+        let mut forgotten = Vec::new();
         while let Some(queued) = self.queue.pop_front_if(|queued| queued.size() <= free_bytes) {
             free_bytes -= queued.size();
             self.queued_bytes -= queued.size();
@@ -355,7 +357,8 @@ impl Halves {
     /// Creates both files, or takes over those that have just been replayed without changing them.
     fn open(disk: &dyn Disk, id: u64, total_bytes: u64, exist: bool) -> Result<Self, StoreError> {
         let half = if exist { Half::reuse } else { Half::create };
-        let (active, other) = (half(disk, FILES[0])?, half(disk, FILES[1])?);
+        let active = half(disk, FILES[0])?;
+        let other = half(disk, FILES[1])?;
         if !exist {
             disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error))?;
         }
@@ -399,7 +402,8 @@ impl Halves {
                 return Some(Slot { frees_other_half: true, ..self.slot(0) });
             }
             std::mem::swap(&mut self.active, &mut self.other);
-            (self.position, self.first_frame) = (0, self.last_frame + 1);
+            self.position = 0;
+            self.first_frame = self.last_frame + 1;
             self.target_bytes = self.active.bytes.saturating_mul(8).min(self.limit_bytes);
             self.min_bytes = self.other.bytes.saturating_mul(4);
             entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log {
@@ -421,7 +425,8 @@ impl Halves {
         let bytes = format::frame_bytes(format::content_bytes(entries));
         self.position += bytes;
         self.unsettled_bytes += bytes as u64;
-        (self.last_frame, self.settled_on_disk) = (slot.header.number, slot.header.settled);
+        self.last_frame = slot.header.number;
+        self.settled_on_disk = slot.header.settled;
         // The ends take at most a quarter of a half. Markers of further partitions wait for their decision's flush.
         let max_ends = self.active.bytes.min(self.other.bytes) / 4 / END_BYTES;
         for entry in entries {

@@ -74,7 +74,8 @@ pub(super) fn replay(
     stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
-    let (logs, names) = (apply_with_kept(disk, stored, rows, Ends::Store)?, names(&**disk)?);
+    let logs = apply_with_kept(disk, stored, rows, Ends::Store)?;
+    let names = names(&**disk)?;
     for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
         if !names.iter().filter_map(|name| parse_kept_name(name)).any(|(kept, _)| kept == *part) {
             keep(&**disk, stored, *part)?;
@@ -162,7 +163,9 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
     let temporary = PathBuf::from(format!("{name}{TEMPORARY_SUFFIX}"));
     let failed = |error: io::Error| StoreError::from_write(&name, &error);
     let file = disk.create(&temporary).map_err(failed)?;
-    let (mut header, mut position, mut buffer) = (FrameHeader { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
+    let mut header = FrameHeader { id, number: 0, first: 1, settled: 0 };
+    let mut position = 0;
+    let mut buffer = Vec::new();
     let mut write = |entries: Vec<Entry<Vec<u8>>>| {
         header.number += 1;
         let frame = format::encode(header, &entries, &mut buffer);

@@ -74,7 +74,8 @@ impl StoredJournal {
         if let Some((next, missing)) =
             frames.iter().zip(oldest..=u64::MAX).find(|(frame, number)| frame.header.number != *number)
         {
-            let (name, position) = (&next.source.name, next.position);
+            let name = &next.source.name;
+            let position = next.position;
             return Err(journal_damaged(&format!(
                 "{name} at byte {position}: frame {missing}, which was flushed before this one, is damaged"
             )));
@@ -163,12 +164,15 @@ impl JournalFile {
 
     /// Returns all valid frames that begin before byte `end`.
     fn frames(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<StoredFrame>, StoreError> {
-        let (mut found, mut chunk, mut long) = (Vec::new(), Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut chunk = Vec::new();
+        let mut long = Vec::new();
         for start in (0..end).step_by(CHUNK_BYTES) {
             let wanted = usize::try_from(end - start).unwrap_or(CHUNK_BYTES).clamp(BLOCK_BYTES, CHUNK_BYTES);
             self.read(&mut chunk, start, wanted)?;
             for at in (0..chunk.len()).step_by(BLOCK_BYTES) {
-                let (rest, position) = (chunk.split_at(at).1, start + at as u64);
+                let rest = chunk.split_at(at).1;
+                let position = start + at as u64;
                 let ours = |(header, _): &(FrameHeader, usize)| header.id == id || is_in(Bug::OldGenerationRead);
                 let Some((header, content_bytes)) = format::decode_header(rest).filter(ours) else { continue };
                 let bytes = HEADER_BYTES + content_bytes;

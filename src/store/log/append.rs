@@ -67,7 +67,9 @@ impl Log {
     /// not continue the log.
     pub fn append<B: Pieces>(&mut self, batches: &[B], now_ms: i64) -> Result<Appended, StoreError> {
         let stats = self.stats(now_ms)?;
-        let (earlier, last, epochs) = (Vec::new(), SegmentWrite::at(stats, None, 0), Vec::new());
+        let earlier = Vec::new();
+        let last = SegmentWrite::at(stats, None, 0);
+        let epochs = Vec::new();
         let mut plan = AppendPlan { earlier, last, epochs, next_offset: self.next_offset };
         self.plan(&mut plan, batches, now_ms)?;
         self.shared.written_end.store(plan.next_offset, Ordering::Release);
@@ -338,15 +340,20 @@ impl SyncJob {
 
 impl SegmentWrite {
     fn at(stats: SegmentStats, starts: Option<Offset>, first: usize) -> Self {
-        let (offsets, times) = (SmallVec::new(), SmallVec::new());
+        let offsets = SmallVec::new();
+        let times = SmallVec::new();
         Self { starts, batches: first..first, position: stats.bytes, stats, offsets, times }
     }
 
     fn add(&mut self, header: &Header, size: usize, settings: &SegmentSettings) {
         let (stats, offset, time) = self.stats.with(header, as_u64(size), settings.index_interval_bytes);
         self.stats = stats;
-        offset.into_iter().for_each(|entry| self.offsets.push(entry));
-        time.into_iter().for_each(|entry| self.times.push(entry));
+        if let Some(entry) = offset {
+            self.offsets.push(entry);
+        }
+        if let Some(entry) = time {
+            self.times.push(entry);
+        }
         self.batches.end += 1;
     }
 }

@@ -82,7 +82,8 @@ impl Chain {
         end: Option<Offset>,
         gaps: Gaps,
     ) -> Self {
-        let (log, reached) = (Arc::clone(log), segment.base);
+        let log = Arc::clone(log);
+        let reached = segment.base;
         Self { segment: Arc::clone(segment), file, pos: 0, reached, end, log, gaps, epoch: (0, 0..0) }
     }
 
@@ -124,7 +125,8 @@ impl Chain {
             self.epoch = self.log.epochs.read().at(base_offset).unwrap_or(unrecorded);
         }
         if header.leader_epoch != self.epoch.0 {
-            let (found, recorded) = (header.leader_epoch, self.epoch.0);
+            let found = header.leader_epoch;
+            let recorded = self.epoch.0;
             let why = format!(
                 "the batch at offset {base_offset} has leader epoch {found}, but {EPOCHS_FILE} has {recorded}; either may be damaged"
             );
@@ -145,7 +147,8 @@ impl Chain {
 
     /// Moves past the batch at this position.
     pub(super) fn pass(&mut self, header: &Header, size: usize) {
-        (self.pos, self.reached) = (self.pos.saturating_add(as_u64(size)), header.next_offset());
+        self.pos = self.pos.saturating_add(as_u64(size));
+        self.reached = header.next_offset();
     }
 
     fn flawed(&self, flaw: Flaw) -> StoreError {

@@ -61,7 +61,8 @@ pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError
             last_indexed_position(segment, &mut window)?.unwrap_or(0)
         }
     };
-    let (mut pos, mut reached) = (from, segment.base);
+    let mut pos = from;
+    let mut reached = segment.base;
     loop {
         match window.walk(pos)? {
             Walked::Batch(header, size) => {

@@ -88,7 +88,8 @@ impl LogReader {
 
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
     fn extent(&self, chain: &mut Chain, request: &LogRead) -> Result<Option<Selection>, StoreError> {
-        let (segment, pos) = (&chain.segment, chain.pos);
+        let segment = &chain.segment;
+        let pos = chain.pos;
         let least_end = pos.saturating_add(as_u64(MIN_EXTENT_BYTES));
         if request.max_bytes < MIN_EXTENT_BYTES
             || segment.bytes() < least_end
@@ -108,12 +109,14 @@ impl LogReader {
             }
             Err(error) => return Err(error),
         };
-        let (segment, file) = (Arc::clone(&chain.segment), Arc::clone(&chain.file));
+        let segment = Arc::clone(&chain.segment);
+        let file = Arc::clone(&chain.file);
         match run {
             Run::Sound { bytes, headers_sum } => {
                 segment.checked.add_verified(pos..chain.pos, verified_in);
                 self.shared.hints.lock().record(segment.id(), chain.reached, chain.pos);
-                let (reader, next_offset) = (self.clone(), chain.reached);
+                let reader = self.clone();
+                let next_offset = chain.reached;
                 let following = LogRead { from: next_offset, mode: ReadMode::Block, ..*request };
                 let extent =
                     Extent { reader, segment, file, pos, verified_in, headers_sum, following, bytes, next_offset };
@@ -152,7 +155,9 @@ enum Run {
 
 /// Passes the batches that fit the request. The checksums of those up to `checked_end` are not verified again.
 fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &LogRead) -> Result<Run, StoreError> {
-    let (mut bytes, mut headers_sum, mut small_bytes) = (0_usize, 0_u32, 0_usize);
+    let mut bytes = 0_usize;
+    let mut headers_sum = 0_u32;
+    let mut small_bytes = 0_usize;
     loop {
         let is_checked = chain.pos < checked_end;
         let reads_all = !is_checked && request.mode == ReadMode::Block;
@@ -176,7 +181,8 @@ fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &
             }
         }
         small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };
-        (bytes, headers_sum) = (bytes.saturating_add(size), add_header(headers_sum, &header));
+        bytes = bytes.saturating_add(size);
+        headers_sum = add_header(headers_sum, &header);
         chain.pass(&header, size);
     }
     if bytes < MIN_EXTENT_BYTES {
@@ -210,7 +216,8 @@ impl Extent {
 
     /// Sends as much as the socket accepts, after skipping `skip` bytes. It may wait for the device.
     pub fn send_to(&self, socket: BorrowedFd<'_>, skip: usize) -> io::Result<usize> {
-        let (pos, left) = (self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip));
+        let pos = self.pos.saturating_add(as_u64(skip));
+        let left = self.bytes.saturating_sub(skip);
         if left == 1 {
             // Reading the last byte finds out whether its page is still cached, and verifies the batches if necessary.
             self.read(skip, 1, ReadMode::Block).map_err(io::Error::other)?;
@@ -226,7 +233,8 @@ impl Extent {
     }
 
     fn read_verified(&self, skip: usize, most: usize, mode: ReadMode) -> Result<Vec<u8>, StoreError> {
-        let (segment, pos) = (&self.segment, self.pos.saturating_add(as_u64(skip)));
+        let segment = &self.segment;
+        let pos = self.pos.saturating_add(as_u64(skip));
         let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];
         let read = segment
             .checked
@@ -248,11 +256,14 @@ impl Extent {
     /// Verifies the batches as they are in the page cache now, which is how they were sent.
     fn verify_again(&self) -> Result<(), StoreError> {
         let mut window = self.segment.window_on(Arc::clone(&self.file), WIDE_BYTES);
-        let (mut pos, end, mut headers_sum) = (self.pos, self.pos.saturating_add(as_u64(self.bytes)), 0_u32);
+        let mut pos = self.pos;
+        let end = self.pos.saturating_add(as_u64(self.bytes));
+        let mut headers_sum = 0_u32;
         while pos < end {
             let Walked::Batch(header, size) = window.walk(pos)? else { break };
             window.verify(pos, &header, size)?;
-            (pos, headers_sum) = (pos.saturating_add(as_u64(size)), add_header(headers_sum, &header));
+            pos = pos.saturating_add(as_u64(size));
+            headers_sum = add_header(headers_sum, &header);
         }
         if (pos, headers_sum) == (end, self.headers_sum) {
             return Ok(());

@@ -16,7 +16,8 @@ impl Log {
     /// must have been opened as after a crash. After an error it has all batches before that, and the call can be repeated.
     pub fn follow(&mut self, visitor: &mut dyn Replay) -> Result<(), StoreError> {
         let segment = Arc::clone(&self.active);
-        let (file, stats) = (segment.file()?, self.stats.ok_or_else(|| segment.damaged(0, "it was not scanned"))?);
+        let file = segment.file()?;
+        let stats = self.stats.ok_or_else(|| segment.damaged(0, "it was not scanned"))?;
         let size = file.size().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
         let expected = Expected { next_offset: self.next_offset, leader_epoch: self.leader_epoch().unwrap_or(0) };
         let mut at = ScanCursor { pos: segment.bytes(), expected, stats };
@@ -32,7 +33,8 @@ impl Log {
             index_batch(&segment, &mut at, &header, bytes, &self.settings);
             segment.set_largest(at.stats.largest);
             segment.set_bytes(at.pos);
-            (self.stats, self.next_offset) = (Some(at.stats), at.expected.next_offset);
+            self.stats = Some(at.stats);
+            self.next_offset = at.expected.next_offset;
             self.unverified_bytes = self.unverified_bytes.saturating_add(as_u64(bytes));
         }
         Ok(())

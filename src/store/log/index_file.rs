@@ -83,7 +83,8 @@ impl<E: Entry> Summed<E> {
 
     pub(super) fn add(&mut self, entry: E) {
         extend_sums(&mut self.sums, self.count, &[entry]);
-        (self.count, self.last) = (self.count.saturating_add(1), Some(entry));
+        self.count = self.count.saturating_add(1);
+        self.last = Some(entry);
     }
 
     /// The checksum of all entries so far.
@@ -276,7 +277,8 @@ impl<E: Entry> IndexFile<E> {
         if sums.get(number) == Some(&add_to_sum(before, &entries)) {
             return Ok(entries);
         }
-        let (path, pos) = (self.path.display(), Self::position(rest.start));
+        let path = self.path.display();
+        let pos = Self::position(rest.start);
         Err(StoreError::Damaged(format!("{path} at byte {pos}: the entries have changed; a restart rebuilds them")))
     }
 
@@ -349,7 +351,8 @@ impl<E: Entry> IndexFile<E> {
     pub(super) fn cut(&self, disk: &dyn Disk, keeps: &mut EntryCheck<'_, E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         let size = self.size(disk)?;
-        let (mut kept, mut last) = (size / as_u64(E::BYTES), None);
+        let mut kept = size / as_u64(E::BYTES);
+        let mut last = None;
         if size > 0 {
             let file = self.open(disk)?;
             while let Some(at) = kept.checked_sub(1) {

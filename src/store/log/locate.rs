@@ -59,7 +59,8 @@ impl LogReader {
             return Ok(Located::WouldBlock);
         };
         if let Some(pos) = hint {
-            (chain.pos, chain.reached) = (pos, from);
+            chain.pos = pos;
+            chain.reached = from;
             return Ok(Located::At(chain));
         }
         let Lookup::Found(entry) = entry_before(segment, from, mode)? else { return Ok(Located::WouldBlock) };
@@ -74,7 +75,8 @@ impl LogReader {
             chain.pos = pos;
             chain.pass(&header, size);
         }
-        let (start, is_index_wrong) = (chain.pos, entry.is_some() && passed.is_none());
+        let start = chain.pos;
+        let is_index_wrong = entry.is_some() && passed.is_none();
         let located = walk_to(chain, &mut window, passed, from)?;
         let is_far = matches!(&located, Located::At(chain) if chain.pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES);
         // The active segment's index is not rebuilt until the segment is sealed.

@@ -90,7 +90,8 @@ pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<SortedMap<Partitio
         sort_by_key(&mut claims, |(part, topic)| (owner != DirOwner::Topic(topic.id), *part));
         let Some(((_, keeper), others)) = claims.split_first() else { continue };
         for (part, topic) in others {
-            let (name, keeper) = (&topic.name, &keeper.name);
+            let name = &topic.name;
+            let keeper = &keeper.name;
             let why = format!(
                 "{dir}: the volume ignores case, so the topic {name} cannot have this directory beside the topic \
                  {keeper}: delete {name}, or move data_dir to a volume that tells case apart"

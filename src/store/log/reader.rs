@@ -165,7 +165,8 @@ impl LogReader {
         if chain.segment.base >= self.shared.progress.lock().gaps_end {
             return false;
         }
-        let (start, mut window) = ((chain.pos, chain.reached), chain.window(HEADS_BYTES));
+        let start = (chain.pos, chain.reached);
+        let mut window = chain.window(HEADS_BYTES);
         loop {
             match chain.next(&mut window) {
                 Ok(Next::Batch(header, size))
@@ -239,10 +240,12 @@ impl LogReader {
     }
 
     fn find_heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
-        let (from, limit) = (range.start, range.end);
+        let from = range.start;
+        let limit = range.end;
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
-        let (mut heads, mut next) = (Vec::new(), from);
+        let mut heads = Vec::new();
+        let mut next = from;
         for (at, segment) in segments.iter().enumerate().skip(first) {
             if heads.len() >= most || next >= limit {
                 break;
@@ -268,7 +271,8 @@ impl LogReader {
     }
 
     pub(super) fn read_from(&self, mut chain: Chain, request: &LogRead) -> Result<ReadOutcome, StoreError> {
-        let (pos, end) = (chain.pos, chain.segment.bytes());
+        let pos = chain.pos;
+        let end = chain.segment.bytes();
         let below_limit = self.end_of_limit(&chain.segment, request)?.min(end);
         let in_range = usize::try_from(below_limit.saturating_sub(pos)).unwrap_or(usize::MAX);
         let in_file = usize::try_from(end.saturating_sub(pos)).unwrap_or(usize::MAX);
@@ -335,7 +339,8 @@ fn read_more(chain: &Chain, bytes: &mut Vec<u8>, len: usize, mode: ReadMode) -> 
     } else {
         bytes.resize(len, 0)
     }
-    let (segment, at) = (&chain.segment, chain.pos.saturating_add(as_u64(have)));
+    let segment = &chain.segment;
+    let at = chain.pos.saturating_add(as_u64(have));
     let read = segment.checked.read(&*chain.file, bytes.get_mut(have..).unwrap_or_default(), at, mode);
     let read =
         read.map_err(|error| StoreError::from_read(&format!("{} at byte {at}", path_text(&segment.path())), &error))?;

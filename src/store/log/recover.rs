@@ -66,7 +66,9 @@ pub(super) fn recover(
         if let Some(next) = segments.get(at.saturating_add(1)) {
             check_contiguous(segment, &end, flaw, next.base)?;
             // A later startup reads the largest timestamp from this entry, and retention goes by it.
-            end.stats.closing_entry().into_iter().for_each(|entry| segment.times.push(entry));
+            if let Some(entry) = end.stats.closing_entry() {
+                segment.times.push(entry);
+            }
         } else {
             recovered.torn = resolve_tail(segment, &mut window, &end, flaw, facts)?;
         }
@@ -229,7 +231,8 @@ fn resolve_tail(
     flaw: Option<Flaw>,
     facts: &LogFacts<'_>,
 ) -> Result<Option<TruncatedTail>, StoreError> {
-    let (next, proven_end) = (end.expected.next_offset, facts.proven_end);
+    let next = end.expected.next_offset;
+    let proven_end = facts.proven_end;
     if let Some(flaw) = flaw.filter(|_| facts.tail == Tail::AsWritten && next >= proven_end)
         && !is_unfinished(window, end.pos, end.expected)?
     {

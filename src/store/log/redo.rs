@@ -171,7 +171,8 @@ fn first_marker(segment: &Segment, mut position: u64) -> Result<Option<u64>, Sto
 fn is_on_disk(segment: &Segment, batches: &[u8], position: u64) -> Result<bool, StoreError> {
     segment.sync()?;
     let failed = |error: io::Error| StoreError::from_read(&path_text(&segment.path()), &error);
-    let (file, mut found) = (segment.file()?, vec![0; batches.len()]);
+    let file = segment.file()?;
+    let mut found = vec![0; batches.len()];
     let file = match drop_cache(&file).map_err(failed)? {
         Eviction::Bypassed(past) => past,
         Eviction::Dropped | Eviction::Cached => file,

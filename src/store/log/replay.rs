@@ -82,7 +82,8 @@ pub(super) fn visit(
     visitor: &mut dyn Replay,
 ) -> Result<(), StoreError> {
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
-    let (mut pos, mut reached) = (segment.start_for(from)?, segment.base);
+    let mut pos = segment.start_for(from)?;
+    let mut reached = segment.base;
     loop {
         let (header, size) = match window.walk(pos)? {
             Walked::Batch(header, size) => (header, size),
@@ -115,6 +116,8 @@ pub(super) fn replay_batch(
         Some(View::Short | View::WouldBlock) => return Err(segment.damaged(pos, "cannot be read")),
         None => None,
     };
-    visitor.batch(header, control).into_iter().for_each(|aborted| segment.aborted.push(aborted));
+    if let Some(aborted) = visitor.batch(header, control) {
+        segment.aborted.push(aborted);
+    }
     Ok(())
 }

@@ -70,7 +70,8 @@ impl Scrub {
     pub fn step(&mut self, step_bytes: u64) -> Result<Option<u64>, StoreError> {
         let first_base = self.reader.first_base();
         if first_base > self.from {
-            (self.from, self.current) = (first_base, None);
+            self.from = first_base;
+            self.current = None;
         }
         if self.from >= self.limit {
             return Ok(None);
@@ -122,7 +123,8 @@ impl Scrub {
                 self.from
             )));
         };
-        let (file, gaps_end) = (segment.open_apart()?, log.progress.lock().gaps_end);
+        let file = segment.open_apart()?;
+        let gaps_end = log.progress.lock().gaps_end;
         let direct = bypass_cache(&file).map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
         let chain = Chain::new(log, segment, file, segments.get(at).map(|next| next.base), gaps_end)?;
         let window = match direct {

@@ -355,7 +355,8 @@ impl Segment {
     fn scan_headers(&self) -> Result<(SegmentStats, Vec<OffsetEntry>, Vec<TimeEntry>), StoreError> {
         let mut window = self.window(self.bytes(), WALK_BYTES)?;
         let mut stats = SegmentStats::empty(self.base, 0);
-        let (mut offsets, mut times) = (Vec::new(), Vec::new());
+        let mut offsets = Vec::new();
+        let mut times = Vec::new();
         loop {
             match window.walk(stats.bytes)? {
                 Walked::Batch(header, size) => {

@@ -29,7 +29,8 @@ pub struct LogSpan {
 
 impl Log {
     pub fn span(&self) -> LogSpan {
-        let (active, bytes) = (self.active.base, self.active.bytes());
+        let active = self.active.base;
+        let bytes = self.active.bytes();
         LogSpan { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
     }
 

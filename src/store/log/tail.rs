@@ -28,7 +28,8 @@ pub(super) fn is_unfinished(window: &mut Window, pos: u64, expected: Expected) -
 /// a place where the next batch begins or the file ends.
 fn ends_earlier(window: &mut Window, pos: u64, header: &Header) -> Result<bool, StoreError> {
     let next = header.next_offset().to_be_bytes();
-    let (mut from, mut sum) = (pos.saturating_add(SUMMED_FROM), 0);
+    let mut from = pos.saturating_add(SUMMED_FROM);
+    let mut sum = 0;
     while from < window.end() {
         let left = usize::try_from(window.end() - from).unwrap_or(usize::MAX);
         let step = left.min(WALK_BYTES);

@@ -128,7 +128,8 @@ impl LogReader {
     }
 
     fn find_max_timestamp(&self, within: &Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
-        let (mut largest, gaps_end) = (None, self.shared.progress.lock().gaps_end);
+        let mut largest = None;
+        let gaps_end = self.shared.progress.lock().gaps_end;
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
             // The files of a segment below the log start may be deleted already.
@@ -150,7 +151,8 @@ impl LogReader {
 
     /// Returns the leader epoch of the batch that holds `offset`. It blocks.
     pub fn epoch_at(&self, offset: Offset) -> Result<Option<i32>, StoreError> {
-        let (limit, mode) = (Offset::MAX, ReadMode::Block);
+        let limit = Offset::MAX;
+        let mode = ReadMode::Block;
         let request = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode };
         Ok(match self.read(&request)? {
             ReadOutcome::TooLarge(header) => Some(header.leader_epoch),
@@ -167,7 +169,8 @@ fn largest_with_record(segment: &Segment, timestamp: i64, offset: Offset) -> Res
         return Ok(Some(timestamp));
     }
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
-    let (mut pos, mut largest) = (0_u64, None);
+    let mut pos = 0_u64;
+    let mut largest = None;
     while let Walked::Batch(header, size) = window.walk(pos)? {
         largest = largest.max(Some(header.max_timestamp).filter(|timestamp| header.count > 0 && *timestamp >= 0));
         pos = pos.saturating_add(as_u64(size));

@@ -126,7 +126,9 @@ fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
 }
 
 fn is_plausible(segment: &Arc<Segment>, counted: Counted, end: Offset) -> Result<bool, StoreError> {
-    let (mut summed, mut suspects, mut is_unchanged) = (Summed::new(), Vec::new(), true);
+    let mut summed = Summed::new();
+    let mut suspects = Vec::new();
+    let mut is_unchanged = true;
     // On a disk with checksums, a counted entry cannot belong to another version of its segment.
     let first_suspect = counted.entries + u64::from(segment.disk().is_replicated());
     let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
@@ -215,7 +217,8 @@ pub(super) fn read_counts(location: &LogDir) -> Result<SortedMap<Offset, Counted
     let text = String::from_utf8(bytes).unwrap_or_default();
     let line = |line: &str| {
         let mut fields = line.strip_prefix(CHECKSUM_PREFIX).unwrap_or(line).split(' ');
-        let (base, entries) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        let base = fields.next()?.parse().ok()?;
+        let entries = fields.next()?.parse().ok()?;
         Some((base, Counted { entries, sum: fields.next().and_then(|sum| u32::from_str_radix(sum, 16).ok()) }))
     };
     // A line with a checksum replaces the earlier one without.

@@ -181,7 +181,8 @@ impl LogVerifier<'_> {
     }
 
     fn check_start(&mut self, bases: &[Offset]) -> Result<(), StoreError> {
-        let (dir, facts) = (self.location.dir.clone(), self.facts);
+        let dir = self.location.dir.clone();
+        let facts = self.facts;
         if let (Some(active), Some(point)) = (bases.last(), facts.point) {
             let path = self.location.path(*active, FileKind::Log);
             let size = self.location.disk.size(&path);
@@ -208,7 +209,8 @@ impl LogVerifier<'_> {
     }
 
     fn check_end(&mut self, first: Offset) {
-        let (end, dir) = (self.found.end, self.location.dir.clone());
+        let end = self.found.end;
+        let dir = self.location.dir.clone();
         let synced = self.facts.point.map_or(0, |point| point.synced_offset);
         let reached = self.facts.proven_end.max(synced).max(self.facts.log_start);
         if end < reached {
@@ -232,7 +234,8 @@ impl LogVerifier<'_> {
 
     /// Checks the files that have checksums of their own, or of other files.
     fn check_checkpoints(&mut self, names: &[String], bases: &[Offset]) -> Result<(), StoreError> {
-        let (disk, path) = (Arc::clone(&self.location.disk), self.location.dir.join(PROGRESS_FILE));
+        let disk = Arc::clone(&self.location.disk);
+        let path = self.location.dir.join(PROGRESS_FILE);
         if names.iter().any(|name| name == PROGRESS_FILE) && Progress::from_text(&read_text(&*disk, &path)?).is_none() {
             self.damage(path, None, "the checksum is wrong");
         }
@@ -284,7 +287,8 @@ impl LogVerifier<'_> {
     }
 
     fn segment(&mut self, base: Offset, end: Option<Offset>, progress: &mut dyn FnMut(u64)) -> Result<(), StoreError> {
-        let (path, is_last) = (self.location.path(base, FileKind::Log), end.is_none());
+        let path = self.location.path(base, FileKind::Log);
+        let is_last = end.is_none();
         let failed = |error: io::Error| StoreError::from_read(&path.display().to_string(), &error);
         let file = self.location.disk.open(&path).map_err(failed)?;
         let size = file.size().map_err(failed)?;
@@ -306,7 +310,8 @@ impl LogVerifier<'_> {
         };
         // Indexes that were not closed cleanly may have entries that recovery will discard.
         let is_fixed = !is_last || self.ending == TailState::Closed;
-        let (mut pos, mut batches) = (0_u64, 0_u64);
+        let mut pos = 0_u64;
+        let mut batches = 0_u64;
         while pos < size {
             let expected = match gaps.base_offset(pos, self.expected.next_offset) {
                 Some(next_offset) => Expected { next_offset, ..self.expected },
@@ -395,7 +400,8 @@ impl LogVerifier<'_> {
             return Ok(None);
         }
         let to = next.unwrap_or(window.end()).saturating_sub(pos);
-        let (first, mut end) = (self.expected.next_offset, end);
+        let first = self.expected.next_offset;
+        let mut end = end;
         if let Some(next) = next
             && let Ok((header, _)) = verify_batch(window, next, None)?
         {

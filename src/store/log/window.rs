@@ -119,7 +119,8 @@ impl Window {
     /// Verifies the checksum of the batch at `pos` piece by piece, because a damaged length can be huge.
     pub(super) fn verify(&mut self, pos: u64, header: &Header, size: usize) -> Result<Lookup<()>, StoreError> {
         let end = pos.saturating_add(as_u64(size));
-        let (mut at, mut sum) = (pos.saturating_add(as_u64(CHECKSUMMED_FROM)), 0_u32);
+        let mut at = pos.saturating_add(as_u64(CHECKSUMMED_FROM));
+        let mut sum = 0_u32;
         while at < end {
             let buffered = if self.covers(at, 1) { self.buffer_end() - at } else { u64::MAX };
             let len = usize::try_from(buffered.min(end - at)).unwrap_or(usize::MAX);
@@ -135,7 +136,8 @@ impl Window {
     }
 
     fn flawed(&self, pos: u64, header: &Header, flaw: Flaw) -> StoreError {
-        let (path, offset) = (self.path.display(), header.base_offset);
+        let path = self.path.display();
+        let offset = header.base_offset;
         StoreError::Damaged(format!("{path} at byte {pos}: {flaw:?} in the batch at offset {offset}"))
     }
 

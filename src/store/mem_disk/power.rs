@@ -105,7 +105,8 @@ impl Choice {
             PowerCut::LoseAll => durable,
             PowerCut::LoseNothing => live,
             PowerCut::Seed(_) | PowerCut::SeedAndFlips(_) => {
-                let (low, high) = (durable.min(live), durable.max(live));
+                let low = durable.min(live);
+                let high = durable.max(live);
                 let span = u64::try_from(high - low).unwrap_or(0).saturating_add(1);
                 match self.draw() % 3 {
                     0 => durable,

@@ -144,14 +144,16 @@ impl Tree {
             return Err(io::ErrorKind::CrossesDevices.into());
         }
         let node = self.resolve(from)?;
-        let (from_name, to_name) = (name_of(from)?, name_of(to)?);
+        let from_name = name_of(from)?;
+        let to_name = name_of(to)?;
         self.parent(from)?.change(Change::Moved(from_name, to_name, node));
         Ok(())
     }
 
     /// The total size of all files that have a name.
     pub(super) fn used_bytes(&self) -> u64 {
-        let (mut used, mut open) = (0_u64, vec![0]);
+        let mut used = 0_u64;
+        let mut open = vec![0];
         while let Some(node) = open.pop() {
             match self.0.get(node) {
                 Some(Node::File(file)) => used = used.saturating_add(super::size_of(&file.live)),

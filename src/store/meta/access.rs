@@ -52,7 +52,8 @@ pub(super) fn encode_credential(
     mechanism: ScramMechanism,
     row: Option<&ScramCredential>,
 ) {
-    let (user, mechanism) = (user.into(), Integer(mechanism.code().into()));
+    let user = user.into();
+    let mechanism = Integer(mechanism.code().into());
     let Some(ScramCredential { iterations, salt, stored_key, server_key }) = row else {
         return add(out, Statement::DropCredential, &[user, mechanism]);
     };

@@ -58,7 +58,8 @@ fn put_dead_runs<'a>(out: &mut Writer, runs: impl ExactSizeIterator<Item = &'a D
 
 fn dead_runs(from: &mut Reader<'_>) -> Option<Vec<DeadRun>> {
     let runs = (0..from.count()?).map(|_| {
-        let (offsets, deliveries) = (from.i64()?..from.i64()?, from.i16()?);
+        let offsets = from.i64()?..from.i64()?;
+        let deliveries = from.i16()?;
         let cause = *[Cause::Rejected, Cause::Exhausted].get(usize::from(from.u8()?))?;
         (0 <= offsets.start && !offsets.is_empty()).then_some(DeadRun { offsets, deliveries, cause })
     });
@@ -79,12 +80,15 @@ fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, pending_b
 }
 
 fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
-    let (lettered, dropped, runs) = (from.i64()?, from.i64()?, dead_runs(from)?);
+    let lettered = from.i64()?;
+    let dropped = from.i64()?;
+    let runs = dead_runs(from)?;
     let with_fate = |run| Some((run, *[Fate::Lettered, Fate::Dropped].get(usize::from(from.u8()?))?));
     let latest = runs.into_iter().map(with_fate).collect::<Option<_>>()?;
     let mut pending_batch = None;
     if from.u8()? == 1 {
-        let (to, producer) = (PartitionId(from.i64()?), Producer { id: from.i64()?, epoch: from.i16()? });
+        let to = PartitionId(from.i64()?);
+        let producer = Producer { id: from.i64()?, epoch: from.i16()? };
         pending_batch = Some(PendingBatch { to, producer, runs: dead_runs(from)? });
     }
     Some(GivenUp { lettered, dropped, latest, pending_batch })
@@ -92,7 +96,9 @@ fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
 
 pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
     let mut from = Reader::versioned(body, WINDOW)?;
-    let (at_wall_ms, end, count) = (from.i64()?, from.i64()?, from.count()?);
+    let at_wall_ms = from.i64()?;
+    let end = from.i64()?;
+    let count = from.count()?;
     let run = |_| Some((from.i64()?, Some(from.i16()?).filter(|deliveries| *deliveries >= 0)));
     let runs: Vec<_> = (0..count).map(run).collect::<Option<_>>()?;
     let bounds = [-1].into_iter().chain(runs.iter().map(|(first, _)| *first)).chain([end]);
@@ -143,8 +149,10 @@ pub(super) fn put_txn(out: &mut Writer, txn: &Txn) {
 pub(super) fn txn(body: &[u8]) -> Option<Txn> {
     let mut from = Reader::versioned(body, TXN)?;
     let producer = Producer { id: from.i64()?, epoch: from.i16()? };
-    let (last_epoch, previous_producer_id) = (from.i16()?, from.i64()?);
-    let (timeout_ms, updated_wall_ms) = (from.i32()?, from.i64()?);
+    let last_epoch = from.i16()?;
+    let previous_producer_id = from.i64()?;
+    let timeout_ms = from.i32()?;
+    let updated_wall_ms = from.i64()?;
     let state = match from.u8()? {
         0 => TxnState::Empty,
         1 => TxnState::Ongoing(ongoing(&mut from)?),
@@ -155,7 +163,8 @@ pub(super) fn txn(body: &[u8]) -> Option<Txn> {
 }
 
 fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
-    let (number, started_wall_ms) = (from.u64()?, from.i64()?);
+    let number = from.u64()?;
+    let started_wall_ms = from.i64()?;
     let mut parts = SortedSet::new();
     for _ in 0..from.count()? {
         parts.insert(PartitionId(from.i64()?));
@@ -201,7 +210,9 @@ pub(super) fn put_committed(out: &mut Writer, committed: &StoredOffset) {
 
 pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
     let mut from = Reader::versioned(body, COMMITTED)?;
-    let (order, at_wall_ms, expires) = (from.u64()?, from.i64()?, from.i64()?);
+    let order = from.u64()?;
+    let at_wall_ms = from.i64()?;
+    let expires = from.i64()?;
     let expires_wall_ms = (expires >= 0).then_some(expires);
     Some(StoredOffset { order, at_wall_ms, expires_wall_ms, position: position(&mut from)? })
 }
@@ -219,7 +230,8 @@ pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {
 
 pub(super) fn pending_markers(body: &[u8]) -> Option<PendingMarkers> {
     let mut from = Reader::versioned(body, PENDING_MARKERS)?;
-    let (id, number) = (TransactionalId::from(from.text()?), from.u64()?);
+    let id = TransactionalId::from(from.text()?);
+    let number = from.u64()?;
     let marker = Producer { id: from.i64()?, epoch: from.i16()? };
     let outcome = outcome(from.u8()?)?;
     let mut parts = SortedMap::new();
@@ -240,7 +252,8 @@ fn put_client(out: &mut Writer, client: &TxnClient) {
 }
 
 fn named_client(from: &mut Reader<'_>) -> Option<TxnClient> {
-    let (has_name, name) = (from.u8()? == 1, from.text()?);
+    let has_name = from.u8()? == 1;
+    let name = from.text()?;
     Some(TxnClient { client_id: has_name.then(|| name.to_owned()), address: from.text()?.to_owned() })
 }
 
@@ -258,7 +271,9 @@ pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
 pub(super) fn client(body: &[u8]) -> Option<LastClient> {
     let mut from = Reader::versioned(body, CLIENT)?;
     let client = Arc::new(named_client(&mut from)?);
-    let (seen_wall_ms, owns_id, has_takeover) = (from.i64()?, from.u8()? == 1, from.u8()? == 1);
+    let seen_wall_ms = from.i64()?;
+    let owns_id = from.u8()? == 1;
+    let has_takeover = from.u8()? == 1;
     let takeover = if has_takeover {
         Some(Arc::new(IdTakeover { from: named_client(&mut from)?, at_wall_ms: from.i64()? }))
     } else {

@@ -82,7 +82,8 @@ impl Meta {
         fresh_cluster_id: &str,
         wall_ms: i64,
     ) -> Result<(Self, Boot, WalFile), StoreError> {
-        let (unfinished, unwritten) = (Path::new(NEW_META), |error| StoreError::from_write(NEW_META, &error));
+        let unfinished = Path::new(NEW_META);
+        let unwritten = |error| StoreError::from_write(NEW_META, &error);
         if disk.exists(unfinished).map_err(unwritten)? {
             disk.remove(unfinished).map_err(unwritten)?;
         }
@@ -115,7 +116,8 @@ impl Meta {
 
     /// Makes every leader epoch up to `highest` count as one of this directory's, for logs that another broker has written.
     pub fn adopt_epochs(&mut self, highest: i32) -> Result<(), StoreError> {
-        let (db, mut checksum) = (&self.db, self.checksum);
+        let db = &self.db;
+        let mut checksum = self.checksum;
         let adopted = db.unchecked_transaction().and_then(|transaction| {
             checksum.change_tables(db, &["boot", "start"], || {
                 // Without ranges, the next startup takes all numbers up to the incarnation for used.
@@ -142,7 +144,8 @@ fn is_new(disk: &dyn Disk) -> Result<bool, StoreError> {
 /// Builds the first database under another name, where it needs no protection against crashes and so only one flush. The
 /// caller flushes its name.
 fn create(disk: &dyn Disk, root: &Path, cluster_id: &str, wall_ms: i64) -> Result<Opened, StoreError> {
-    let (new, unwritten) = (Path::new(NEW_META), |error| StoreError::from_write(NEW_META, &error));
+    let new = Path::new(NEW_META);
+    let unwritten = |error| StoreError::from_write(NEW_META, &error);
     let failed = |error: rusqlite::Error| write_error(disk, "create", &error);
     let mut db = open_file(&root.join(new)).map_err(failed)?;
     db.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF").map_err(failed)?;
@@ -171,7 +174,8 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
     copied::refuse(&db, root, evidence)?;
     let migrated = schema::check(&db)?;
     // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
-    let (mut stored, left) = (Checksum::verify(&db)?, BesideJournal::read(&db)?);
+    let mut stored = Checksum::verify(&db)?;
+    let left = BesideJournal::read(&db)?;
     if left_running {
         truncate_wal(&db, &**disk)?;
     }
@@ -293,7 +297,8 @@ fn begin(
 /// SQLite takes a damaged frame for the end of its write-ahead log, and drops every commit from there on. After a mere
 /// kill, the notes of this boot show that. Their count is stored, so that a reboot does not make the loss acceptable.
 pub(super) fn expected(stored: Option<Checksum>, notes: Option<&BootNotes>, clean: bool) -> Checksum {
-    let (mut checksum, written) = (stored.unwrap_or_default(), notes.map_or(0, |notes| notes.commits));
+    let mut checksum = stored.unwrap_or_default();
+    let written = notes.map_or(0, |notes| notes.commits);
     // A clean shutdown leaves no write-ahead log, and an earlier release counts no commits.
     let count = if stored.is_some() && !clean { &mut checksum.needed } else { &mut checksum.commits };
     *count = written.max(*count);

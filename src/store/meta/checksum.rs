@@ -116,7 +116,8 @@ impl Checksum {
             true => Ok(sum.wrapping_add(sum_of_table(db, table)?)),
             false => Ok::<_, Error>(sum),
         };
-        let (before, result) = (tables.iter().try_fold(0, add)?, change()?);
+        let before = tables.iter().try_fold(0, add)?;
+        let result = change()?;
         self.sum = self.sum.wrapping_sub(before).wrapping_add(tables.iter().try_fold(0, add)?);
         Ok(result)
     }
@@ -155,7 +156,8 @@ pub(super) fn sum_of(db: &Connection, rows: Selection<'_>) -> Result<u64, Error>
         statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(*value))?;
     }
     let columns = statement.column_count();
-    let (mut found, mut sum) = (statement.raw_query(), 0_u64);
+    let mut found = statement.raw_query();
+    let mut sum = 0_u64;
     while let Some(row) = found.next()? {
         let mut values = Vec::with_capacity(columns);
         (0..columns).try_for_each(|column| row.get_ref(column).map(|value| values.push(value)))?;

@@ -48,7 +48,8 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         }
     }
     let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let (evidence, notes) = (copied::DirEvidence::of(&original)?, BootNotes::read(&original)?);
+    let evidence = copied::DirEvidence::of(&original)?;
+    let notes = BootNotes::read(&original)?;
     let (refused, birth) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
             Err(StoreError::Damaged(why)) => (Some(why), copied::birth(&db, evidence)),
@@ -75,7 +76,8 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     // Accepting the copy made it forget which commits it needs.
     meta.checksum.needed = expected(stored, notes.as_ref(), boot.clean).needed;
     let lost = meta.checksum.lost_commits();
-    let (refused, flaws) = (refused.or(lost.clone()), lost.into_iter().collect());
+    let refused = refused.or(lost.clone());
+    let flaws = lost.into_iter().collect();
     Ok(InspectedMeta { rows, journal, boot, notes, refused, started, birth, flaws })
 }
 

@@ -107,7 +107,8 @@ pub(super) fn change_tables(
     known: &mut KnownRows,
     commit: Option<&Change<'_>>,
 ) -> Result<(), rusqlite::Error> {
-    let (transaction, mut checksum) = (db.unchecked_transaction()?, *stored);
+    let transaction = db.unchecked_transaction()?;
+    let mut checksum = *stored;
     let commits = count as u64 + u64::from(commit.is_some());
     checksum.commits = checksum.commits.saturating_add(commits);
     beside.iter().try_for_each(|beside| beside.recent.fold(db, count, &mut checksum, known))?;
@@ -154,7 +155,8 @@ impl Meta {
         };
         let transaction = self.db.transaction().map_err(failed)?;
         let mut row = JournalRow::read(&transaction).map_err(failed)?;
-        let (mut checksum, mut known) = (self.checksum, KnownRows::default());
+        let mut checksum = self.checksum;
+        let mut known = KnownRows::default();
         journal_groups.each_redo(|commit| match redo::split(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
             Some((number, _)) if number <= row.applied && !is_in(Bug::OldRowsOverNew) => Ok(()),

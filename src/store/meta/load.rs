@@ -43,7 +43,8 @@ pub(super) struct Tables<'a> {
 impl Tables<'_> {
     pub(super) fn load(&self) -> Result<LoadedRows, StoreError> {
         let marks = self.rows("mark", "SELECT producer_ids_end, next_part FROM mark", |row| {
-            let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);
+            let producer_ids_end = row.get(0)?;
+            let next_part = row.get(1)?;
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
         })?;
         let LoadedRows { topics, parts, .. } = self.load_catalog()?;
@@ -139,7 +140,9 @@ fn part(row: &Row<'_>) -> Result<(PartitionId, PartitionRow), rusqlite::Error> {
             snapshot_at: row.get("snapshot_at")?,
         }),
     };
-    let (topic, index) = (TopicId(row.get("topic")?), row.get("number")?);
-    let (log_start, transactional) = (row.get("log_start")?, row.get("transactional")?);
+    let topic = TopicId(row.get("topic")?);
+    let index = row.get("number")?;
+    let log_start = row.get("log_start")?;
+    let transactional = row.get("transactional")?;
     Ok((PartitionId(row.get("part")?), PartitionRow { topic, index, log_start, transactional, point }))
 }

@@ -154,7 +154,9 @@ impl Meta {
         let (_, statements) = redo::split(&commit).ok_or(rusqlite::Error::InvalidQuery)?;
         let is_journaled = rows.changes().all(|(key, _)| is_journaled(key));
         let has_redo = is_journaled && self.journal.is_some();
-        let (db, disk, folds) = (&self.db, &*self.disk, self.recent_commits());
+        let db = &self.db;
+        let disk = &*self.disk;
+        let folds = self.recent_commits();
         match &mut self.journal {
             Some(BesideJournal { recent, .. }) if is_journaled && recent.has_room_for(statements, disk) => {
                 recent.commit(db, number, statements, &disk.sizes())?;
@@ -184,7 +186,8 @@ impl Meta {
     }
 
     fn mark_clean(&self) -> Result<(), StoreError> {
-        let (db, mut checksum) = (&self.db, self.checksum);
+        let db = &self.db;
+        let mut checksum = self.checksum;
         let marked = db.unchecked_transaction().and_then(|transaction| {
             checksum.change_tables(db, &["boot"], || db.execute_batch("UPDATE boot SET clean = 1"))?;
             checksum.store(db)?;
@@ -253,7 +256,8 @@ impl CoordinatorStore for Meta {
 
     fn reuse_wal(&mut self) -> Result<bool, StoreError> {
         // A commit that has to fold the recent ones may not fit into the log, although it would alone.
-        let (had_frames, had_commits) = (self.wal_bytes()? > 0, self.recent_commits());
+        let had_frames = self.wal_bytes()? > 0;
+        let had_commits = self.recent_commits();
         match self.fold() {
             Ok(()) | Err(StoreError::Full(_)) => {}
             Err(error) => return Err(error),

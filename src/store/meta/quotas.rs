@@ -17,7 +17,8 @@ pub(super) const TABLE: &str = "
         PRIMARY KEY (user_kind, user, client_kind, client_id)) WITHOUT ROWID";
 
 pub(super) fn encode(out: &mut Writer, entity: &Entity, rates: Option<&Rates>) {
-    let ((user_kind, user), (client_kind, client_id)) = (columns(&entity.user), columns(&entity.client_id));
+    let (user_kind, user) = columns(&entity.user);
+    let (client_kind, client_id) = columns(&entity.client_id);
     let key = [Integer(user_kind.into()), user.into(), Integer(client_kind.into()), client_id.into()];
     let Some(rates) = rates else { return add(out, Statement::DropQuota, &key) };
     let rates = [rates.produce, rates.fetch].map(|rate| rate.map_or(Null, Integer));

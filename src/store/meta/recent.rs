@@ -80,7 +80,8 @@ impl Recent {
         if slots.len() > 1 {
             db.prepare_cached("COMMIT")?.raw_execute()?;
         }
-        (self.used_slots, self.created_slots) = (slots.end, self.created_slots.max(slots.end));
+        self.used_slots = slots.end;
+        self.created_slots = self.created_slots.max(slots.end);
         self.statements.extend_from_slice(statements);
         self.lengths.push(statements.len());
         Ok(())
@@ -144,7 +145,8 @@ impl Recent {
     pub(super) fn read(db: &Connection, folded: u64) -> Result<Self, StoreError> {
         let mut slots = db.prepare("SELECT slot, body FROM recent ORDER BY slot").map_err(unreadable)?;
         let slots = slots.query_map([], |row| Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?)));
-        let (mut recent, mut last) = (Self::default(), folded);
+        let mut recent = Self::default();
+        let mut last = folded;
         for (expected, found) in (0..).zip(slots.map_err(unreadable)?) {
             let (slot, body) = found.map_err(unreadable)?;
             let (number, content) = decode(slot, &body)
@@ -166,6 +168,8 @@ impl Recent {
 /// Returns the number of a slot's commit, and its part of the statements.
 fn decode(slot: i64, body: &[u8]) -> Option<(u64, &[u8])> {
     let mut from = Reader::new(body);
-    let (checksum, number, content) = (from.array()?, from.u64()?, from.blob()?);
+    let checksum = from.array()?;
+    let number = from.u64()?;
+    let content = from.blob()?;
     (slot_checksum(slot, body.get(4..HEADER_BYTES + content.len())?) == checksum).then_some((number, content))
 }

@@ -181,7 +181,8 @@ pub(super) fn split(commit: &[u8]) -> Option<(u64, &[u8])> {
 }
 
 const fn parameters(sql: &str) -> usize {
-    let (mut rest, mut count) = (sql.as_bytes(), 0);
+    let mut rest = sql.as_bytes();
+    let mut count = 0;
     while let [first, others @ ..] = rest {
         (rest, count) = (others, count + (*first == b'?') as usize);
     }
@@ -191,7 +192,8 @@ const fn parameters(sql: &str) -> usize {
 /// How many parameters of each statement are the key of its rows, and how many it has in all.
 #[expect(clippy::indexing_slicing, reason = "the compiler evaluates it")]
 const PARAMETERS: [(usize, usize); SQL.len()] = {
-    let (mut counts, mut at) = ([(0, 0); SQL.len()], 0);
+    let mut counts = [(0, 0); SQL.len()];
+    let mut at = 0;
     while at < SQL.len() {
         counts[at] = (parameters(SQL[at].0.1), parameters(SQL[at].2));
         at += 1;
@@ -208,7 +210,8 @@ struct Encoded<'a> {
 
 impl<'a> Encoded<'a> {
     fn take(from: &mut Reader<'a>) -> Option<Self> {
-        let (bytes, number) = (from.rest(), from.u8()?);
+        let bytes = from.rest();
+        let number = from.u8()?;
         let (in_key, in_all) = *PARAMETERS.get(usize::from(number))?;
         let key = skip_values(from, in_key)?;
         skip_values(from, in_all - in_key)?;
@@ -262,11 +265,14 @@ fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {
 /// Returns the statements without those whose effect a later one undoes. It also leaves out the removal of a decision
 /// above `last_decision`, the highest one in its table.
 pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Result<Vec<u8>, Error> {
-    let (mut from, mut all) = (Reader::new(statements), Vec::new());
+    let mut from = Reader::new(statements);
+    let mut all = Vec::new();
     while !from.is_empty() {
         all.push(Encoded::take(&mut from).ok_or(Error::InvalidQuery)?);
     }
-    let (mut changed, mut decisions, mut unstaged) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+    let mut changed = SortedSet::new();
+    let mut decisions = SortedSet::new();
+    let mut unstaged = SortedSet::new();
     let mut is_needed = |statement: &Encoded<'_>, key| {
         if statement.number > Statement::DropGroupConfigs as u8 {
             return true;
@@ -332,10 +338,13 @@ pub(super) fn execute(
     known: &mut KnownRows,
 ) -> Result<(), Error> {
     let mut from = Reader::new(statements);
-    let (mut values, mut key, mut next) = (Vec::with_capacity(9), Vec::with_capacity(MAX_KNOWN_KEY_BYTES), from.u8());
+    let mut values = Vec::with_capacity(9);
+    let mut key = Vec::with_capacity(MAX_KNOWN_KEY_BYTES);
+    let mut next = from.u8();
     while let Some(number) = next {
         let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
-        let (mut statement, key_columns) = (db.prepare_cached(sql)?, key_columns(table));
+        let mut statement = db.prepare_cached(sql)?;
+        let key_columns = key_columns(table);
         while next == Some(number) {
             values.clear();
             key.clear();

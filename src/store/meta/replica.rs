@@ -187,7 +187,8 @@ impl Replica {
 
     /// Reads all rows and chooses the next incarnation, without storing it.
     pub fn startup(&self, cluster_id: &str, wall_ms: i64) -> Result<Startup, StoreError> {
-        let (rows, starts) = (self.load()?, self.next_starts(wall_ms)?);
+        let rows = self.load()?;
+        let starts = self.next_starts(wall_ms)?;
         Ok(Startup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
     }
 }

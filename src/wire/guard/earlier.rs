@@ -34,7 +34,9 @@ pub const fn is_rewritten(api: Api, version: i16) -> bool {
 
 /// Copies the body. The guard has counted that copy among the decoded bytes.
 pub fn rewrite(api: Api, version: i16, body: &[u8]) -> Result<Earlier, Malformed> {
-    let (mut out, mut flags, mut copied) = (Vec::new(), Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut flags = Vec::new();
+    let mut copied = 0;
     let mut replace = |new: &[u8], remaining: usize| {
         let end = body.len() - remaining;
         out.put_slice(body.get(copied..end - new.len()).unwrap_or_default());

@@ -78,7 +78,8 @@ struct Walk<'a> {
 
 impl<'a> Walk<'a> {
     fn through(api: Api, version: i16, body: &'a [u8], on_new_field: OnNewField<'a>) -> Result<BodySize, Malformed> {
-        let (cursor, flexible) = (Cursor::new(body), api.is_flexible(version));
+        let cursor = Cursor::new(body);
+        let flexible = api.is_flexible(version);
         let blob_copies = if api == Api::Produce { 0 } else { BLOB_COPIES };
         let mut walk = Self {
             cursor,

@@ -95,7 +95,8 @@ pub(super) async fn read(
     };
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
-    let (mut since_yield, mut awaits_download) = (0_usize, false);
+    let mut since_yield = 0_usize;
+    let mut awaits_download = false;
     let deadline = ctx.reader.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
     for (target, state) in targets.iter().zip(states) {
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);

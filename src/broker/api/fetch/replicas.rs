@@ -26,7 +26,9 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     let leadership =
         ctx.reader.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
     let Some(membership) = leadership.map(|leadership| &leadership.membership) else { return Vec::new() };
-    let (view, settings, listener) = (membership.view(), membership.settings(), call.peer.listener.as_str());
+    let view = membership.view();
+    let settings = membership.settings();
+    let listener = call.peer.listener.as_str();
     // Any other follower would send this consumer back, or could not log it in.
     let agrees = |theirs: &Settings| {
         theirs.authorizes_as(settings) && theirs.logs_in_as(settings, listener, call.peer.credential())
@@ -73,7 +75,8 @@ pub(super) async fn catch_up(targets: &mut [FetchTarget]) {
     let deadline = Instant::now() + CATCH_UP;
     for target in targets {
         let FetchTarget::Open(open) = target else { continue };
-        let (offset, mut watch) = (open.position.offset, open.readable.watch());
+        let offset = open.position.offset;
+        let mut watch = open.readable.watch();
         let has_reached = |view: &Published| view.high_watermark >= offset || view.availability != Availability::Open;
         drop(timeout_at(deadline, watch.wait_for(|view| has_reached(view) || open.readable.is_retired())).await);
     }

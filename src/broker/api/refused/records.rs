@@ -107,7 +107,8 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
             topics.into_iter().map(topic).collect()
         }
         None => {
-            let (all, rights) = (ctx.broker.catalog(), call.rights(ctx));
+            let all = ctx.broker.catalog();
+            let rights = call.rights(ctx);
             let topic = |name| MetadataResponseTopic::default().with_name(Some(convert::topic(name)));
             metadata::visible(rights, all.iter()).map(|known| topic(&known.name)).collect()
         }

@@ -68,7 +68,8 @@ macro_rules! all {
 pub(super) fn needs(api: Api) -> RequiredRights {
     match api {
         Api::Produce => each(|may| {
-            let (body, catalog) = (may.call.body(), may.reader.catalog());
+            let body = may.call.body();
+            let catalog = may.reader.catalog();
             let request = produce::read(may.call, &body)?;
             let mut topics = request.topics.iter().map(|topic| produce::named(may.call, topic));
             Ok(produce::authorize(may, &request)
@@ -178,7 +179,8 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::as_usual::<kafka::ShareFetchResponse>,
         )
         .and_each(|may| {
-            let (topics, catalog) = (share_fetch::decode(may.call)?.topics, may.reader.catalog());
+            let topics = share_fetch::decode(may.call)?.topics;
+            let catalog = may.reader.catalog();
             Ok(topics.iter().try_for_each(|(id, _)| Named::ById(*id).authorize(&catalog, may, Read)))
         }),
         Api::DescribeShareGroupOffsets => each(|may| {

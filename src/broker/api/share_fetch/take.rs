@@ -119,7 +119,8 @@ impl<'a> Taker<'a> {
                 return Ok(());
             }
             // Without positions, the session has passed to another request, or has no partitions.
-            let (is_idle, awaits_download) = (view.positions.is_empty(), std::mem::take(&mut self.awaits_download));
+            let is_idle = view.positions.is_empty();
+            let awaits_download = std::mem::take(&mut self.awaits_download);
             let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
             let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
             let grown = watched.map(|(_, log)| log.watch.changed()).collect();
@@ -142,9 +143,11 @@ impl<'a> Taker<'a> {
 
     /// Opens the session's partitions. The Read permission is checked on every request.
     async fn open(&mut self, view: &SessionView) {
-        let (broker, catalog) = (&self.ctx.broker, self.ctx.broker.catalog());
+        let broker = &self.ctx.broker;
+        let catalog = self.ctx.broker.catalog();
         let mut may_read = self.call.rights(self.ctx).topics(Operation::Read);
-        let (mut opened, mut unloaded) = (Vec::new(), Vec::new());
+        let mut opened = Vec::new();
+        let mut unloaded = Vec::new();
         for (part, _) in &view.positions {
             let Some((topic, _)) = catalog.part(*part) else { continue };
             match may_read(topic.name.as_str())
@@ -240,7 +243,8 @@ impl<'a> Taker<'a> {
             let Position::At(position) = *position else { continue };
             match bounds_at(&published, position, view.settings.isolation) {
                 Ok(bounds) => {
-                    let (from, limit) = (position.max(bounds.log_start), bounds.limit(view.settings.isolation));
+                    let from = position.max(bounds.log_start);
+                    let limit = bounds.limit(view.settings.isolation);
                     unread.extend((position < from.max(limit)).then_some(Unread {
                         part: *part,
                         position,
@@ -263,14 +267,17 @@ impl<'a> Taker<'a> {
         let reserved = presence
             .look_after(self.call.reserve_records(self.ctx.broker.reader(), self.max_bytes.min(READ_BYTES)))
             .await;
-        let (isolation, records) = (view.settings.isolation, self.allowance.records);
+        let isolation = view.settings.isolation;
+        let records = self.allowance.records;
         let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, isolation, records, is_first: true };
-        let (mut offers, mut read) = (Vec::new(), Vec::new());
+        let mut offers = Vec::new();
+        let mut read = Vec::new();
         for unread in &unread {
             let Some(log) = self.logs.get(&unread.part).filter(|_| reader.wants_more()) else { continue };
             // The aborted transactions may lack one whose records were compacted away after they were read.
             let offer = loop {
-                let (layout, before) = (log.readable.layout(), (reader.records, reader.is_first));
+                let layout = log.readable.layout();
+                let before = (reader.records, reader.is_first);
                 let offer = reader.offer(&log.readable, unread).await;
                 if log.readable.layout() == layout {
                     break offer;
@@ -361,7 +368,9 @@ impl Reader<'_> {
         offsets: Range<Offset>,
         max_bytes: usize,
     ) -> Result<Batches, Refusal> {
-        let (from, limit, reserved_bytes) = (offsets.start, offsets.end, self.reserved.bytes());
+        let from = offsets.start;
+        let limit = offsets.end;
+        let reserved_bytes = self.reserved.bytes();
         let max_bytes = max_bytes.min(reserved_bytes);
         let mut range = ReadRange { from, limit, max_bytes, at_least_one: true, reserved_bytes };
         loop {

@@ -46,7 +46,9 @@ pub struct TunnelPort {
 impl TunnelPort {
     /// Serves until shutdown, and until the requests in flight are answered.
     pub async fn serve(self, listener: TcpListener, mut shutdown: watch::Receiver<bool>) {
-        let (port, slots, mut tunnels) = (Arc::new(self), LoginSlots::new(HANDSHAKES), JoinSet::new());
+        let port = Arc::new(self);
+        let slots = LoginSlots::new(HANDSHAKES);
+        let mut tunnels = JoinSet::new();
         let name = ListenerName::Other(PORT_NAME.into());
         loop {
             let accept = async {
@@ -133,7 +135,9 @@ impl TunnelPort {
             Hello::Http(client) => (self.http)(Box::new(stream), client).await,
             Hello::Kafka { address, listener, principal, software } => {
                 let peer = Arc::new(Peer { address, listener, principal, ..Peer::clone(&member) });
-                software.into_iter().for_each(|software| _ = peer.state.software.get_or_init(|| software));
+                if let Some(software) = software {
+                    _ = peer.state.software.get_or_init(|| software);
+                }
                 let (read, stream) = tokio::io::split(stream);
                 let served =
                     connection::run(read, ResponseWriter { stream, socket: None }, None, &peer, &self.net, shutdown);

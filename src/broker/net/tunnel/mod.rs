@@ -81,7 +81,8 @@ impl Hello {
         let port = match from.u8()? {
             0 => return Some(Self::Probe),
             1 => {
-                let (address, listener) = (from.text()?.parse().ok()?, ListenerName::read(from.text()?)?);
+                let address = from.text()?.parse().ok()?;
+                let listener = ListenerName::read(from.text()?)?;
                 let principal = Principal::parse(from.text()?)?;
                 let software = from.optional_text()?.map(str::to_owned).zip(from.optional_text()?.map(str::to_owned));
                 return Some(Self::Kafka { address, listener, principal, software });

@@ -97,7 +97,9 @@ fn phases(
     let first_request = decided.first_request.unwrap_or(decided.at);
     events.push(SpanEvent::new("decision stored", decided.at, Vec::new(), 0));
     let mut prepare = begin(tracer, parent, "prepare", requested);
-    events.into_iter().for_each(|event| add(&mut prepare, event));
+    for event in events {
+        add(&mut prepare, event);
+    }
     prepare.end_with_timestamp(first_request);
     if decided.decision_id.is_none() {
         return;

@@ -145,7 +145,9 @@ impl Findings {
 impl fmt::Display for Findings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let none = |count: u64| if count == 0 { "none".to_owned() } else { count.to_string() };
-        let (lost, twice, torn) = (none(self.lost), none(self.twice), none(self.torn));
+        let lost = none(self.lost);
+        let twice = none(self.twice);
+        let torn = none(self.torn);
         write!(f, "{} transactions acknowledged, {lost} lost, {twice} twice, {torn} torn", self.answered)?;
         if self.aborted > 0 {
             write!(f, ", {} visible although aborted", self.aborted)?;

@@ -101,8 +101,10 @@ async fn save_periodically(shared: &SharedState, state_file: &mut StateFile) -> 
 
 /// Builds the error for a check that could not run.
 fn unchecked(shared: &SharedState, path: &Path, why: &str) -> DemoError {
-    let (acks, path) = (shared.acks(), path.display());
-    let (answered, known) = (acks.answered(), acks.cluster_id.unwrap_or_default());
+    let acks = shared.acks();
+    let path = path.display();
+    let answered = acks.answered();
+    let known = acks.cluster_id.unwrap_or_default();
     DemoError::Unverified(match shared.other_cluster() {
         Some(other_cluster) => format!(
             "another cluster ({other_cluster}) answers now: the data directory was replaced, or the address belongs \

@@ -50,7 +50,9 @@ async fn read(
     range: std::ops::Range<i64>,
     checker: &mut Checker,
 ) -> Result<i64, ClientError> {
-    let (mut start, mut at, mut moved) = (range.start, range.start, Instant::now());
+    let mut start = range.start;
+    let mut at = range.start;
+    let mut moved = Instant::now();
     while at < range.end {
         let from = SortedMap::from([(part.clone(), at)]);
         let reads = match cluster.read(&from, Isolation::ReadCommitted, FETCH_WAIT).await {
@@ -72,7 +74,8 @@ async fn read(
                 }
             }
             if fetched.next > at {
-                (at, moved) = (fetched.next, Instant::now());
+                at = fetched.next;
+                moved = Instant::now();
             }
         }
         if moved.elapsed() > STALL_TIMEOUT {

@@ -107,7 +107,8 @@ impl SharedState {
     /// Records that the series' next transaction, with its records at these offsets, was acknowledged.
     pub(super) fn record_ack(&self, series: &str, at: [i64; PARTS]) {
         if let Some(entry) = self.acks.lock().series.get_mut(series) {
-            (entry.answered, entry.at) = (entry.answered.saturating_add(1), at);
+            entry.answered = entry.answered.saturating_add(1);
+            entry.at = at;
         }
     }
 

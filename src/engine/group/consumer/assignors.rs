@@ -57,7 +57,8 @@ impl<'a> Demand<'a> {
     fn of(members: &[&ConsumerMember], catalog: &'a Catalog) -> Self {
         let mut numbers: SortedMap<*const Subscribed, usize> = SortedMap::new();
         let mut topics: SortedMap<&str, (&Topic, Vec<usize>)> = SortedMap::new();
-        let (mut cohorts, mut cohort_of) = (Vec::<Vec<usize>>::new(), Vec::with_capacity(members.len()));
+        let mut cohorts = Vec::<Vec<usize>>::new();
+        let mut cohort_of = Vec::with_capacity(members.len());
         for (position, member) in members.iter().enumerate() {
             let cohort = *numbers.entry(Arc::as_ptr(&member.subscribed)).or_insert(cohorts.len());
             cohort_of.push(cohort);
@@ -81,8 +82,10 @@ impl<'a> Demand<'a> {
 fn ranges(demand: &Demand<'_>) -> Vec<SortedSet<PartitionId>> {
     let mut targets = vec![SortedSet::new(); demand.cohort_of.len()];
     for (topic, cohorts) in &demand.topics {
-        let (count, subscribers) = (topic.parts.len(), demand.subscribers(cohorts));
-        let (each, extra) = (count.checked_div(subscribers).unwrap_or(0), count.checked_rem(subscribers).unwrap_or(0));
+        let count = topic.parts.len();
+        let subscribers = demand.subscribers(cohorts);
+        let each = count.checked_div(subscribers).unwrap_or(0);
+        let extra = count.checked_rem(subscribers).unwrap_or(0);
         let members = cohorts.iter().filter_map(|cohort| demand.cohorts.get(*cohort));
         let first: SortedSet<usize> = members.flat_map(|members| members.iter().take(count)).copied().collect();
         let mut parts = topic.parts.iter();
@@ -117,7 +120,8 @@ impl<'a> Balance<'a> {
         let numbered = demand.topics.iter().enumerate();
         let mut free: SortedMap<PartitionId, usize> =
             numbered.flat_map(|(number, (topic, _))| topic.parts.iter().map(move |part| (*part, number))).collect();
-        let (mut shares, mut loads) = (Vec::new(), vec![SortedSet::new(); demand.cohorts.len()]);
+        let mut shares = Vec::new();
+        let mut loads = vec![SortedSet::new(); demand.cohorts.len()];
         for (position, (member, cohort)) in members.iter().zip(&demand.cohort_of).enumerate() {
             let subscribes =
                 |topic: &usize| demand.topics.get(*topic).is_some_and(|(_, by)| by.binary_search(cohort).is_ok());

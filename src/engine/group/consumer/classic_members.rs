@@ -155,7 +155,8 @@ impl Draft<'_> {
             subscribed: Arc::new(Subscribed { names, ..Subscribed::default() }),
             ..ConsumerMember::clone(&before)
         };
-        let (resubscribes, protocol) = (before.subscribed != member.subscribed, member.first_protocol());
+        let resubscribes = before.subscribed != member.subscribed;
+        let protocol = member.first_protocol();
         self.renew_session(id, member.session_timeout_ms);
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
         self.group.presences.update(id, |presence| presence.owed = Some(Owed::Sync { until_ms }));

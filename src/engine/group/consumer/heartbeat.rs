@@ -176,7 +176,8 @@ impl Draft<'_> {
     }
 
     fn stay(mut self, request: &HeartbeatRequest, config: &GroupConfig) -> Handled {
-        let (id, context) = (&request.member, self.context);
+        let id = &request.member;
+        let context = self.context;
         let owned = request.owned_parts(context.catalog);
         let known = match request.epoch {
             JOIN => self.admit(request, config)?,
@@ -189,7 +190,8 @@ impl Draft<'_> {
         };
         let moves_others = request.matched.as_ref().is_some_and(|fresh| self.share_match(fresh, &request.viewer));
         let member = updated(&before, request, subscribed, config);
-        let (old, new) = (&before.subscribed, &member.subscribed);
+        let old = &before.subscribed;
+        let new = &member.subscribed;
         let resubscribes = !Arc::ptr_eq(old, new) && (old.names != new.names || old.pattern != new.pattern);
         let may_move = old != new || before.vote() != member.vote() || before.instance != member.instance;
         self.renew_session(id, member.session_timeout_ms);

@@ -46,7 +46,8 @@ impl<'a> Draft<'a> {
 /// Returns the members with the partitions that each may be consuming.
 fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
     let epoch = classic.generation;
-    let (mut members, mut claims) = (Vec::new(), Vec::new());
+    let mut members = Vec::new();
+    let mut claims = Vec::new();
     let mut taken: SortedSet<PartitionId> = SortedSet::new();
     for member in classic.roster.iter() {
         let subscription = embedded::subscription(&member.protocols, context.catalog)?;

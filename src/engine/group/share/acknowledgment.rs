@@ -54,7 +54,8 @@ impl AckBatch {
 
     /// Returns the verdicts on the offsets from `start` on. The batch must have passed [`check`](Self::check).
     pub(super) fn verdicts(&self, start: Offset) -> impl Iterator<Item = (Range<Offset>, Verdict)> {
-        let (from, end) = (self.first.max(start), self.last.saturating_add(1));
+        let from = self.first.max(start);
+        let end = self.last.saturating_add(1);
         let is_uniform = self.codes.len() == 1;
         let skipped = if is_uniform { 0 } else { usize::try_from(from.saturating_sub(self.first)).unwrap_or(0) };
         (from..end).zip(self.codes.iter().skip(skipped)).filter_map(move |(offset, code)| {

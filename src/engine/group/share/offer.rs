@@ -30,8 +30,8 @@ impl Offer {
         bytes: &[u8],
         aborted: &[(i64, Offset)],
     ) -> Result<Self, RecordsError> {
-        let (mut ahead, mut aborting) =
-            (aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable(), SortedSet::new());
+        let mut ahead = aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable();
+        let mut aborting = SortedSet::new();
         let mut batches = Vec::new();
         for (header, place) in headers(bytes) {
             while let Some((producer_id, _)) = ahead.next_if(|(_, first)| *first <= header.last_offset()) {
@@ -84,7 +84,8 @@ fn add_records(
     from: Offset,
 ) -> Result<(), RecordsError> {
     each_record(batch, header, |record| {
-        let (next, has_room) = (record.offset.saturating_add(1), ranges.len() <= MAX_RANGES);
+        let next = record.offset.saturating_add(1);
+        let has_room = ranges.len() <= MAX_RANGES;
         match ranges.last_mut() {
             _ if record.offset < from || !has_room => {}
             Some(last) if last.end == record.offset && last.start >= header.base_offset => last.end = next,

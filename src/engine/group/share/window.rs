@@ -300,7 +300,8 @@ impl Window {
             if count > 0 {
                 let offsets = run.start..run.start.saturating_add(count);
                 self.split(offsets.end);
-                let (member, until_mono_ms) = (taking.member.clone(), taking.until_mono_ms);
+                let member = taking.member.clone();
+                let until_mono_ms = taking.until_mono_ms;
                 self.runs.insert(offsets.start, RecordState::Acquired { deliveries, member, until_mono_ms });
                 taking.add(Acquired { offsets, deliveries });
             }
@@ -322,7 +323,8 @@ impl Window {
         settings: &GroupSettings,
         now: Now,
     ) -> Result<Tally, Refusal> {
-        let (start, mut tally) = (self.start(), Tally::default());
+        let start = self.start();
+        let mut tally = Tally::default();
         for (offsets, verdict) in batches.iter().flat_map(|batch| batch.verdicts(start)) {
             if offsets.end > self.end {
                 return Err(Refusal::InvalidRequest);
@@ -419,7 +421,8 @@ impl Window {
     /// Moves the start past what is done, and joins equal neighbors.
     fn tidy(&mut self) {
         self.advance();
-        let (mut joined, mut runs) = (Vec::new(), self.runs.iter_mut());
+        let mut joined = Vec::new();
+        let mut runs = self.runs.iter_mut();
         let Some((_, mut before)) = runs.next() else { return };
         for (first, state) in runs {
             match (&mut *before, &*state) {

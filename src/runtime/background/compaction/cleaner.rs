@@ -122,8 +122,10 @@ impl Cleaner {
 
     /// Returns the partitions that have work, and updates the gauges.
     fn survey(&mut self, may_roll: bool) -> Vec<Candidate> {
-        let (catalog, now) = (self.router.catalog(), self.clock.now());
-        let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
+        let catalog = self.router.catalog();
+        let now = self.clock.now();
+        let mut candidates = Vec::new();
+        let mut dirty_bytes = 0_u64;
         let failed_before = std::mem::take(&mut self.failed);
         self.compacted.clear();
         let compacted: Vec<_> =
@@ -134,7 +136,8 @@ impl Cleaner {
             for (index, part) in topic.parts.iter().copied().enumerate() {
                 let retry = failed_before.get(&part).copied();
                 self.failed.extend(retry.map(|retry| (part, retry)));
-                let (name, need) = (format!("{}-{index}", topic.name), self.need(part, &settings, now.wall_ms));
+                let name = format!("{}-{index}", topic.name);
+                let need = self.need(part, &settings, now.wall_ms);
                 dirty_bytes = dirty_bytes.saturating_add(need.as_ref().map_or(0, |need| need.dirty_bytes));
                 need.iter().for_each(|need| self.report_need(part, need, retry.is_some()));
                 match need.map(|need| Need { wants_roll: need.wants_roll && may_roll, ..need }) {
@@ -183,7 +186,9 @@ impl Cleaner {
 
     /// Runs one job. Returns whether it completed a pass.
     fn compact(&self, candidate: &Candidate, pace: &mut Pace) -> Result<Result<bool, StoreError>, Stopped> {
-        let (router, part, began) = (&self.router, candidate.part, self.clock.exact());
+        let router = &self.router;
+        let part = candidate.part;
+        let began = self.clock.exact();
         let limits = PassLimits {
             map_bytes: self.config.memory.compaction_bytes,
             seed: RandomState::new().hash_one(part.0),
@@ -191,7 +196,10 @@ impl Cleaner {
             low_free_bytes: router.partitions.space().thresholds().low,
         };
         let mut job = Job::new(candidate.settings, limits, candidate.need.wants_roll);
-        let (began_mono_ms, mut read_bytes, mut bytes_before, mut bytes_after) = (self.clock.now().mono_ms, 0, 0, 0);
+        let began_mono_ms = self.clock.now().mono_ms;
+        let mut read_bytes = 0;
+        let mut bytes_before = 0;
+        let mut bytes_after = 0;
         loop {
             let step_began = self.clock.exact();
             let step = job.step(self.clock.now(), PATIENCE);
@@ -213,8 +221,8 @@ impl Cleaner {
                 Ok(JobStep::Postponed) => self.sleeper.pause(Some(PATIENCE))?,
                 Ok(JobStep::Swapped(before, after)) => {
                     router.metrics().segments_compacted(before, after);
-                    (bytes_before, bytes_after) =
-                        (before.saturating_add(bytes_before), after.saturating_add(bytes_after));
+                    bytes_before = before.saturating_add(bytes_before);
+                    bytes_after = after.saturating_add(bytes_after);
                 }
                 Ok(JobStep::Finished) => break,
                 Ok(JobStep::Abandoned) => return Ok(Ok(false)),
@@ -227,10 +235,11 @@ impl Cleaner {
             self.sleeper.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
         }
         router.metrics().compaction_finished();
-        let (finished_wall_ms, freed_bytes) =
-            (Some(self.clock.now().wall_ms), u64::saturating_sub(bytes_before, bytes_after));
+        let finished_wall_ms = Some(self.clock.now().wall_ms);
+        let freed_bytes = u64::saturating_sub(bytes_before, bytes_after);
         router.compaction.update(part, &|status| Status { finished_wall_ms, freed_bytes, ..status });
-        let (dir, took) = (&candidate.name, self.clock.exact().saturating_sub(began));
+        let dir = &candidate.name;
+        let took = self.clock.exact().saturating_sub(began);
         tracing::info!(part = part.0, %dir, read_bytes, bytes_before, bytes_after, ?took, "log compacted");
         Ok(Ok(true))
     }

@@ -52,7 +52,8 @@ enum JobState {
 
 impl JobState {
     fn applying(change: Box<Change>) -> Self {
-        let ((to, answers), sizes) = (channel(), change.bytes());
+        let (to, answers) = channel();
+        let sizes = change.bytes();
         Self::Asking(CompactionRequest::Apply { change, to }, answers, sizes)
     }
 }

@@ -112,7 +112,8 @@ impl History {
                 self.report(Report::Decided { number, has_markers: decision_id.is_some(), outcome, cause, partitions });
             }
             Event::Discarded { number } => {
-                let (outcome, cause) = (Outcome::Abort, EndCause::Admin);
+                let outcome = Outcome::Abort;
+                let cause = EndCause::Admin;
                 self.report(Report::Decided { number, has_markers: false, outcome, cause, partitions: 0 });
             }
             Event::MarkerReported { part, result, pending: Some(pending), .. } => {
@@ -130,7 +131,8 @@ impl History {
 
     fn fenced(&self, fencing: &Fencing) {
         let Fencing { old, new, reason, now, .. } = *fencing;
-        let (id, client) = (fencing.id.clone(), fencing.new_client.clone());
+        let id = fencing.id.clone();
+        let client = fencing.new_client.clone();
         self.add_fencing(PastFencing { wall_ms: now.wall_ms, id, reason, old, new, client, operator: None });
     }
 
@@ -175,7 +177,8 @@ impl History {
         } else {
             MAX_QUEUED
         };
-        let (now_us, mut queue) = (self.now_us(), self.queue.lock());
+        let now_us = self.now_us();
+        let mut queue = self.queue.lock();
         queue.push((now_us, report));
         if queue.len() >= limit {
             drop(queue);
@@ -185,9 +188,12 @@ impl History {
 
     /// Applies all queued reports and returns the timelines. Their lock is taken first to keep the reports in order.
     fn current(&self) -> MutexGuard<'_, Timelines> {
-        let (mut all, empty) = (self.timelines.lock(), Vec::with_capacity(MAX_QUEUED));
+        let mut all = self.timelines.lock();
+        let empty = Vec::with_capacity(MAX_QUEUED);
         let queued = std::mem::replace(&mut *self.queue.lock(), empty);
-        queued.into_iter().for_each(|(at_us, report)| all.apply(report, at_us, self.max_bytes));
+        for (at_us, report) in queued {
+            all.apply(report, at_us, self.max_bytes);
+        }
         all
     }
 

@@ -151,7 +151,8 @@ impl Timeline {
         self.records = self.records.map(|records| records.saturating_add(count));
         if let Some(entry) = self.part(part) {
             entry.offsets = if entry.records == 0 { offsets } else { entry.offsets.start..offsets.end };
-            (entry.records, entry.wrote_us) = (entry.records.saturating_add(count), at_us);
+            entry.records = entry.records.saturating_add(count);
+            entry.wrote_us = at_us;
         }
     }
 }

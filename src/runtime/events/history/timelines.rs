@@ -66,7 +66,9 @@ impl Timelines {
             }
             Report::Sealed { number, part } => self.change(Key::Number(number), now_us, |txn, at_us| {
                 txn.sealed_us = Some(at_us);
-                txn.part(part).into_iter().for_each(|part| part.sealed_us = Some(at_us));
+                if let Some(part) = txn.part(part) {
+                    part.sealed_us = Some(at_us);
+                }
             }),
             Report::Decided { number, has_markers, outcome, cause, partitions } => {
                 let Some(txn) = self.running.get_mut(&number) else { return };
@@ -80,7 +82,9 @@ impl Timelines {
             Report::MarkerReported { number, part, result } => {
                 self.change(Key::Number(number), now_us, |txn, at_us| {
                     txn.flushed_us = txn.flushed_us.or((result == MarkerStatus::Synced).then_some(at_us));
-                    txn.part(part).into_iter().for_each(|part| part.marker = Some((at_us, result)));
+                    if let Some(part) = txn.part(part) {
+                        part.marker = Some((at_us, result));
+                    }
                 })
             }
             Report::Finished { number } => self.finish(number, now_us),
@@ -103,7 +107,8 @@ impl Timelines {
             timeline.is_whole = false;
             return;
         }
-        let (before, at_us) = (timeline.bytes(), now_us.saturating_sub(timeline.began_mono_us));
+        let before = timeline.bytes();
+        let at_us = now_us.saturating_sub(timeline.began_mono_us);
         change(timeline, at_us);
         self.bytes += timeline.bytes().saturating_sub(before);
     }

@@ -68,7 +68,8 @@ impl Coordinator {
     /// Deletes as many of the topics as fit in a turn, and replies with their results.
     pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], now: Now, effects: &mut Effects) {
         let mut topics: SortedMap<TopicId, Arc<Topic>> = SortedMap::new();
-        let (mut results, mut rows) = (Vec::new(), 0_usize);
+        let mut results = Vec::new();
+        let mut rows = 0_usize;
         let mut delete = |key: &TopicKey| {
             let (topic, unknown) = match key {
                 TopicKey::Name(name) => (self.state.deletable(name.as_str())?, Refusal::UnknownTopicOrPartition),

@@ -37,7 +37,9 @@ impl EarlierSteps {
             | Command::StageOffsets(StageOffsets { producer, .. })
             | Command::EndTxn { producer, .. } = &**command
             {
-                self.word(producer.id).into_iter().for_each(|word| *word |= 1 << (producer.id & 63));
+                if let Some(word) = self.word(producer.id) {
+                    *word |= 1 << (producer.id & 63);
+                }
             } else {
                 self.has_other |= !matches!(&**command, Command::Heartbeat(..) | Command::Confirm);
             }
@@ -80,7 +82,8 @@ impl Coordinator {
         try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
     ) -> Option<Step> {
-        let (id, turns) = (attempt.id.clone(), self.turns);
+        let id = attempt.id.clone();
+        let turns = self.turns;
         self.start_seal_attempt(attempt, now, try_seal, turn)?.enter_turn(turns).then_some(Step::Decide(id))
     }
 }

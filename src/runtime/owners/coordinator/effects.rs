@@ -107,8 +107,10 @@ impl Coordinator {
         changes: &mut Option<CatalogChange>,
         turn: &mut CoordinatorTurn,
     ) {
-        let (mut at_once, mut held) = (effects.at_once.drain(..), effects.held.drain(..));
-        let (mut actions, mut done) = (effects.after_commit.drain(..), [0; 3]);
+        let mut at_once = effects.at_once.drain(..);
+        let mut held = effects.held.drain(..);
+        let mut actions = effects.after_commit.drain(..);
+        let mut done = [0; 3];
         for end in effects.step_ends.drain(..).chain([[usize::MAX; 3]]) {
             at_once.by_ref().take(end[0] - done[0]).for_each(|outgoing| turn.at_once.push(outgoing));
             held.by_ref().take(end[1] - done[1]).for_each(|outgoing| turn.held.push(outgoing));

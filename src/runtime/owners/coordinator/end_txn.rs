@@ -75,7 +75,8 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        let (id, outcome) = (claimed.id, resolution.outcome);
+        let id = claimed.id;
+        let outcome = resolution.outcome;
         let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
         match self.state.check_end(claimed, outcome, resolution.protocol) {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
@@ -206,7 +207,8 @@ impl Coordinator {
         }
         self.events.emit(&Event::EndRequested { number, outcome, cause });
         self.attempts = self.attempts.saturating_add(1);
-        let (attempt, mut seals) = (self.attempts, SortedMap::new());
+        let attempt = self.attempts;
+        let mut seals = SortedMap::new();
         for &part in parts.iter() {
             let end =
                 if is_in(Bug::DecisionAtReceipt) { Some(Offset::MAX) } else { try_seal(part, producer_id, number) };
@@ -245,7 +247,8 @@ impl Coordinator {
         request: EndRequest,
         turn: &mut CoordinatorTurn,
     ) -> Option<&mut Ending> {
-        let (ending, Resolution { outcome, cause, .. }) = (self.endings.get_mut(id)?, request.resolution);
+        let ending = self.endings.get_mut(id)?;
+        let Resolution { outcome, cause, .. } = request.resolution;
         let differs = |earlier: &EndRequest| {
             earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != outcome
         };
@@ -342,7 +345,8 @@ impl Coordinator {
     pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
         let Some(ending) = self.endings.get(id) else { return };
         let Some(resolution @ Resolution { outcome, cause, .. }) = ending.ready_decision() else { return };
-        let (number, partitions) = (ending.number, ending.seals.len());
+        let number = ending.number;
+        let partitions = ending.seals.len();
         let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
         let txn = self.state.txns.get(id);
         let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
@@ -351,7 +355,9 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
-        before.into_iter().for_each(|old| self.record_fencing_abort(id, old, cause, now, effects));
+        if let Some(old) = before {
+            self.record_fencing_abort(id, old, cause, now, effects);
+        }
         let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms, sealing_ms, now };
         effects.after_commit.push(AfterCommit::Decided {
             id: id.clone(),
@@ -471,7 +477,8 @@ impl Coordinator {
         ending.requests = kept.into();
         if ending.requests.is_empty() {
             self.state.resume_timeout(id);
-            let (producer_id, number) = (ending.producer_id, ending.number);
+            let producer_id = ending.producer_id;
+            let number = ending.number;
             let unseal =
                 |part: &PartitionId| Outgoing::Partition(*part, PartitionMessage::Unseal { producer_id, number });
             outbox.extend(ending.seals.keys().map(unseal));
@@ -506,7 +513,9 @@ impl Coordinator {
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
                     turn.held.push(send(part, message));
                 } else {
-                    is_wide.then(|| turn.background.insert(part));
+                    if is_wide {
+                        turn.background.insert(part);
+                    }
                     turn.markers.entry(part).or_insert_with(|| Vec::with_capacity(4)).push((decision_id, request));
                 }
             }
@@ -567,7 +576,9 @@ impl Coordinator {
         progressed.dedup();
         for decision_id in progressed.drain(..) {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
-            let (id, outcome, all_synced) = (pending.id.clone(), pending.outcome, pending.all_synced());
+            let id = pending.id.clone();
+            let outcome = pending.outcome;
+            let all_synced = pending.all_synced();
             let number = pending.number;
             let completed = self.state.complete_if_ready(decision_id, now);
             if completed {

@@ -69,7 +69,8 @@ impl Coordinator {
 
     /// Deletes as many of the groups as fit in a turn, and replies with their results.
     pub(super) fn delete_groups(&mut self, to: ReplyTo, ids: &[GroupId], effects: &mut Effects) {
-        let (mut deleted, most) = (Vec::new(), self.state.rows().len().saturating_add(ROWS_PER_TURN));
+        let mut deleted = Vec::new();
+        let most = self.state.rows().len().saturating_add(ROWS_PER_TURN);
         while let Some(id) = ids.get(deleted.len()).filter(|_| self.state.rows().len() < most) {
             deleted.push(self.delete_group(id, effects));
         }

@@ -246,7 +246,8 @@ impl Coordinator {
     ) -> Result<CoordinatorTurn, StoreError> {
         self.turns += 1;
         self.events.log_suppressed(now);
-        let (mut turn, written_before) = (CoordinatorTurn::default(), self.store.written());
+        let mut turn = CoordinatorTurn::default();
+        let written_before = self.store.written();
         let mut steps = Vec::with_capacity(messages.len() + self.completed.len());
         // An ordinary request leads to a reply and messages for two partitions. Growing the list would cost more.
         turn.at_once.reserve_exact(3 * messages.len());
@@ -284,7 +285,8 @@ impl Coordinator {
         self.ending_this_turn.clear();
         self.send_markers(now, &mut turn);
         self.state.commit();
-        (turn.commits, turn.redo) = (self.store.written() - written_before, self.store.take_redo());
+        turn.commits = self.store.written() - written_before;
+        turn.redo = self.store.take_redo();
         if is_in(Bug::AnswerBeforeStore) {
             let (replies, held) = turn.held.into_iter().partition(|outgoing| matches!(outgoing, Outgoing::Reply(..)));
             turn.held = held;
@@ -446,7 +448,8 @@ impl Coordinator {
     fn store_one_by_one(&mut self, steps: &[Step], now: Now) -> Result<Vec<Effects>, StoreError> {
         // The `Unseal` of a refused decision must be sent before another step starts a new seal attempt. A grant reopened
         // after the new seal would admit batches that the next decision does not cover.
-        let (mut undone, mut all) = (Vec::new(), Vec::with_capacity(steps.len()));
+        let mut undone = Vec::new();
+        let mut all = Vec::with_capacity(steps.len());
         let reason = self.disk_full.take();
         for step in steps {
             let mut effects = self.run_all(std::slice::from_ref(step), now);

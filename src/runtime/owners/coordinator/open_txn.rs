@@ -119,7 +119,9 @@ impl Coordinator {
     ) -> Result<AddedPartitions, Refusal> {
         let TxnClaim { id, producer } = claimed;
         let added = self.state.add_to_txn(claimed, addition, now)?;
-        client_of(command).into_iter().for_each(|client| self.state.record_client(id, client, now));
+        if let Some(client) = client_of(command) {
+            self.state.record_client(id, client, now);
+        }
         if added.begins && self.events.is_recorded() {
             effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
         }
@@ -229,8 +231,10 @@ impl Coordinator {
         }
         let before = self.state.record_takeover(id, client, now);
         if let (Some(old), Some(before)) = (old, before) {
-            let (id, reason) = (id.clone(), FencingReason::InitProducerId);
-            let (old_client, new_client) = (Some(before), Some(Arc::clone(client)));
+            let id = id.clone();
+            let reason = FencingReason::InitProducerId;
+            let old_client = Some(before);
+            let new_client = Some(Arc::clone(client));
             effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
         }
     }
@@ -274,8 +278,8 @@ impl Coordinator {
             takeover: None,
             row_state: ClientRowState::InMemory,
         };
-        let (old_client, new_client) =
-            (client_of(command).map(stale_client), holder.map(|holder| Arc::clone(&holder.client)));
+        let old_client = client_of(command).map(stale_client);
+        let new_client = holder.map(|holder| Arc::clone(&holder.client));
         effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
     }
 }

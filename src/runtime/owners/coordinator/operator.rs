@@ -147,8 +147,8 @@ impl Coordinator {
         let Some(pending) = self.state.pending_markers.get(&decision_id) else { return };
         let unsent = pending.parts.iter().filter(|(_, part)| matches!(part.state, MarkerState::Due { tries: 0, .. }));
         let parts: Vec<_> = unsent.map(|(part, _)| *part).collect();
-        parts
-            .into_iter()
-            .for_each(|part| self.state.set_marker_state(decision_id, part, MarkerState::Due { at_mono_ms, tries: 0 }));
+        for part in parts {
+            self.state.set_marker_state(decision_id, part, MarkerState::Due { at_mono_ms, tries: 0 });
+        }
     }
 }

@@ -12,7 +12,8 @@ use crate::messages::{Reply, ShareCommand, ShareDetails, ShareReply};
 
 impl Coordinator {
     pub(super) fn share(&mut self, to: ReplyTo, command: &ShareCommand, now: Now, effects: &mut Effects) {
-        let (state, broker) = (&mut self.state, &self.settings.groups);
+        let state = &mut self.state;
+        let broker = &self.settings.groups;
         let mut turn = ShareTurn { broker, now, effects: ShareEffects::default() };
         let mut reply = |reply| effects.reply(to, Reply::Share(Box::new(reply)));
         match command {
@@ -44,7 +45,8 @@ impl Coordinator {
             ShareCommand::DeleteStarts(id, parts) => effects.reply_result(to, state.delete_start_offsets(id, parts)),
             ShareCommand::Inspect(id) => match state.share_group(id).cloned() {
                 Ok(group) => {
-                    let (configs, windows) = (state.group_configs(id), state.window_views(id));
+                    let configs = state.group_configs(id);
+                    let windows = state.window_views(id);
                     let delivery_limit = configs.in_effect(broker).delivery_limit;
                     reply(ShareReply::Inspected(ShareDetails { group, configs, delivery_limit, windows }));
                 }
@@ -66,7 +68,9 @@ impl Coordinator {
     }
 
     fn report_shares(&self, ShareEffects { woken, tallies, buried }: ShareEffects, effects: &mut Effects) {
-        woken.into_iter().for_each(|to| effects.reply(to, Reply::Done));
+        for to in woken {
+            effects.reply(to, Reply::Done);
+        }
         for tally in tallies.into_iter().filter(|tally| *tally != Tally::default()) {
             effects.emit(Event::DeliveriesEnded { tally });
         }

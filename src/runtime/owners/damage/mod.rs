@@ -259,7 +259,9 @@ impl Damages {
         let Earlier::Unread { attempts, .. } = self.state.lock().earlier else { return };
         let earlier = match damage_notes::read(&**disk) {
             Ok(notes) => {
-                notes.into_iter().for_each(|(part, notes)| self.recall_partition(part, notes, exists(part)));
+                for (part, notes) in notes {
+                    self.recall_partition(part, notes, exists(part));
+                }
                 Earlier::Recalled
             }
             Err(StoreError::Busy(why) | StoreError::Full(why)) => Earlier::Unread { why, attempts },

@@ -212,7 +212,9 @@ impl Faults {
                 Fault::Error(..) | Fault::LoseAnswer(_) | Fault::DiskFull => None,
             })?;
             let until_mono_ms = now.mono_ms.saturating_add(hold_ms);
-            (active.left, active.held, active.until_mono_ms) = (0, Some(decision_id), until_mono_ms);
+            active.left = 0;
+            active.held = Some(decision_id);
+            active.until_mono_ms = until_mono_ms;
             self.report(active);
             Some(until_mono_ms)
         })

@@ -36,7 +36,9 @@ impl PartitionOwner {
                 if rolls {
                     self.roll_for_compaction(now, buffer)?;
                 }
-                let (reader, stable, producers) = (self.log.reader(), self.stable_end(), self.engine.last_writes());
+                let reader = self.log.reader();
+                let stable = self.stable_end();
+                let producers = self.engine.last_writes();
                 let prepared = Prepared { reader, stable, durably_stable: stable, producers };
                 self.preparing = Some(Preparing { at: self.engine.log_end(), prepared, to });
                 self.store_point(buffer);

@@ -101,7 +101,8 @@ impl Lifecycle {
 
     /// Wraps an owner that recovery has loaded.
     pub fn loaded(owner: PartitionOwner, settings: PartitionSettings, shared: Arc<SharedPartition>) -> Self {
-        let (part, state) = (owner.part(), LifecycleState::Loaded(Box::new(owner)));
+        let part = owner.part();
+        let state = LifecycleState::Loaded(Box::new(owner));
         Self::in_state(part, state, settings, shared)
     }
 
@@ -111,7 +112,9 @@ impl Lifecycle {
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
     ) -> Self {
-        let (backlog, missed, seals) = (Vec::new(), PendingRetries::default(), SortedMap::new());
+        let backlog = Vec::new();
+        let missed = PendingRetries::default();
+        let seals = SortedMap::new();
         Self {
             part,
             shared,
@@ -326,7 +329,10 @@ impl Lifecycle {
                 self.seals.remove(producer_id);
             }
             let PartitionMessage::Seal { id, producer_id, number, attempt } = message else { return true };
-            let (id, producer_id, number, attempt) = (id.clone(), *producer_id, *number, *attempt);
+            let id = id.clone();
+            let producer_id = *producer_id;
+            let number = *number;
+            let attempt = *attempt;
             self.seals.insert(producer_id, PartitionMessage::Seal { id, producer_id, number, attempt });
             !self.known_open.iter().flatten().any(|open| open.id == producer_id)
         });
@@ -445,7 +451,8 @@ impl Lifecycle {
 
     fn open(&mut self, now: Now) -> Result<(), StoreError> {
         let LifecycleState::Unloaded(source) = &self.state else { return Ok(()) };
-        let (source, shared) = ((**source).clone(), Arc::clone(&self.shared));
+        let source = (**source).clone();
+        let shared = Arc::clone(&self.shared);
         match PartitionOwner::load(self.part, source, self.settings.clone(), shared, now) {
             Ok(mut owner) => {
                 owner.engine.pending_retries().merge(std::mem::take(&mut self.missed));

@@ -286,7 +286,8 @@ fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Res
 }
 
 fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
-    let (start, starts) = (source.row.log_start, source.epochs(&settings.starts));
+    let start = source.row.log_start;
+    let starts = source.epochs(&settings.starts);
     if let Some(why) = &source.replay_error {
         return Err(StoreError::Damaged(why.clone()));
     }
@@ -320,7 +321,8 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
     static CACHE_KEPT: Once = Once::new();
     let dir = source.dir.display();
     if let Some(TruncatedTail { path, position, bytes, verdict, kept }) = &opened.torn {
-        let (file, kept) = (path.display(), kept.as_ref().map(|kept| kept.display().to_string()));
+        let file = path.display();
+        let kept = kept.as_ref().map(|kept| kept.display().to_string());
         let end = opened.next_offset;
         if *verdict == Verdict::Hole {
             // This is either a crash that persisted pages out of order, or bit rot. The two look the same.
@@ -346,7 +348,8 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
 /// Returns whether the partition's log exists, and removes the files of a deleted topic with the same name. A recovery
 /// point proves that this partition has written a log. Without one, the directory may belong to any topic.
 fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
-    let (dir, ours) = (&source.dir, source.topic.id);
+    let dir = &source.dir;
+    let ours = source.topic.id;
     let damaged = |why: String| Err(StoreError::Damaged(format!("{}: {why}", dir.display())));
     let known_end = source.durable_end.max(source.row.log_start);
     match (dir_owner(&*source.disk, dir)?, source.row.point) {

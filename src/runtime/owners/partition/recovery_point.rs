@@ -138,7 +138,8 @@ impl PartitionOwner {
     }
 
     pub(super) fn write_point_if_due(&mut self, turn: &mut PartitionTurn) -> Result<(), StoreError> {
-        let (synced, is_due) = (self.shared.synced_end(), self.is_point_due());
+        let synced = self.shared.synced_end();
+        let is_due = self.is_point_due();
         self.log.record_synced(synced);
         self.unverified.set(self.log.unverified_bytes());
         if !is_due {

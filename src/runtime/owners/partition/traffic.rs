@@ -53,7 +53,8 @@ impl Counted {
 impl TrafficCounter {
     pub(super) fn of(metrics: &Arc<Metrics>, topic: &TopicName) -> Self {
         let generation = metrics.topic_generation();
-        let (traffic, metrics) = (metrics.topic(topic), Arc::clone(metrics));
+        let traffic = metrics.topic(topic);
+        let metrics = Arc::clone(metrics);
         Self { metrics, topic: topic.clone(), traffic, generation, open: SortedMap::new() }
     }
 
@@ -61,7 +62,8 @@ impl TrafficCounter {
     pub(super) fn count(&mut self, counted: &[Counted]) {
         let generation = self.metrics.topic_generation();
         if generation != self.generation {
-            (self.traffic, self.generation) = (self.metrics.topic(&self.topic), generation);
+            self.traffic = self.metrics.topic(&self.topic);
+            self.generation = generation;
         }
         for counted in counted {
             match *counted {
@@ -69,7 +71,8 @@ impl TrafficCounter {
                     self.traffic.produced(records, bytes);
                     if let Some(producer_id) = within {
                         let (batches, sum) = self.open.entry(producer_id).or_default();
-                        (*batches, *sum) = (batches.saturating_add(1), sum.saturating_add(bytes));
+                        *batches = batches.saturating_add(1);
+                        *sum = sum.saturating_add(bytes);
                     }
                 }
                 Counted::Marker { producer_id, outcome } => {

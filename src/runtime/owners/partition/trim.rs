@@ -129,7 +129,8 @@ impl PartitionOwner {
 
     /// Has a recovery point at the current log end stored and flushed, without moving the log start.
     pub(super) fn store_point(&self, buffer: &mut TurnBuffer) {
-        let (log_start, at) = (self.engine.log_start(), self.engine.log_end());
+        let log_start = self.engine.log_start();
+        let at = self.engine.log_end();
         let trim = Box::new(Trim { log_start, snapshot: self.engine.snapshot(), at, to: None });
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Trim(trim))));
     }
@@ -196,7 +197,8 @@ impl PartitionOwner {
         let DroppedSegments { segments, bytes } = self.log.drop_below(log_start.min(covered));
         if segments > 0 {
             self.settings.events.metrics().segments_removed(segments, bytes);
-            let (part, dir) = (self.part.0, self.source.dir.display());
+            let part = self.part.0;
+            let dir = self.source.dir.display();
             tracing::info!(part, %dir, log_start, segments, bytes, "segments removed");
             self.unlink(turn);
         }

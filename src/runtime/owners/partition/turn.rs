@@ -233,7 +233,8 @@ impl PartitionOwner {
     }
 
     fn grant(&mut self, grant: Grant) {
-        let (producer_id, number) = (grant.producer.id, grant.txn_no);
+        let producer_id = grant.producer.id;
+        let number = grant.txn_no;
         self.engine.grant(grant);
         if !self.early_seals.is_empty() && self.early_seals.contains(&(producer_id, number)) {
             self.engine.seal(producer_id, number);

@@ -100,7 +100,8 @@ impl FetchReader {
             Selection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
             Selection::Extent(extent) => extent,
         };
-        let (next_offset, threads) = (extent.next_offset, Arc::clone(&self.reads.sending));
+        let next_offset = extent.next_offset;
+        let threads = Arc::clone(&self.reads.sending);
         let memory = reserved.split(CHUNK_BYTES);
         let source =
             TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit, _memory: memory };
@@ -127,7 +128,8 @@ impl Transfer {
     pub async fn send(&mut self, socket: impl AsRef<TcpStream> + Send + 'static) -> io::Result<()> {
         let before = self.sent;
         let send = move |extent: &Extent| {
-            let (socket, mut sent) = (socket.as_ref(), before);
+            let socket = socket.as_ref();
+            let mut sent = before;
             while sent < extent.bytes {
                 match socket.try_io(Interest::WRITABLE, || extent.send_to(socket.as_fd(), sent)) {
                     Ok(0) | Err(_) if sent > before => break,

@@ -111,7 +111,8 @@ impl Member {
             _ => return false,
         }
         self.placement.is_in_round.store(due == Schedule::DueInRound, Ordering::Relaxed);
-        let (waker, mut work) = (Waker::from(Arc::clone(self)), self.work.lock());
+        let waker = Waker::from(Arc::clone(self));
+        let mut work = self.work.lock();
         drop(work.take_if(|work| work.as_mut().poll(&mut Context::from_waker(&waker)).is_ready()));
         let is_complete = work.is_none();
         drop(work);

@@ -307,7 +307,8 @@ impl<'a> Runner<'a> {
         if !router.rounds.queue.lock().has_turns() {
             return;
         }
-        let (now, _one_flush) = (self.clock.now(), router.partitions.commits().batching());
+        let now = self.clock.now();
+        let _one_flush = router.partitions.commits().batching();
         if now.mono_ms < router.rounds.stalled_mono_ms.load(Ordering::Relaxed) {
             return self.pass_on();
         }

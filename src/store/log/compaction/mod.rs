@@ -50,7 +50,8 @@ impl LogReader {
     /// Returns what compaction has to do, given that all transactions below `stable` are complete. It blocks.
     pub fn compaction_need(&self, settings: &Compaction, stable: Offset, now_ms: i64) -> Result<Need, StoreError> {
         self.steady(ReadMode::Block, Need::default, || {
-            let (segments, progress) = (self.shared.segments(), *self.shared.progress.lock());
+            let segments = self.shared.segments();
+            let progress = *self.shared.progress.lock();
             let spans = super::retention::spans(&segments, Offset::MAX);
             settings.need(&spans, &Times { segments: &segments, now_ms }, &progress, stable, now_ms)
         })

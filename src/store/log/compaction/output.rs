@@ -93,7 +93,8 @@ impl Output {
 
     /// Makes the files' contents durable, and leaves the files to the caller.
     pub(super) fn finish(mut self) -> Result<SegmentStats, StoreError> {
-        let (time, gap) = (self.stats.closing_entry(), GapEntry::new(self.stats.base, self.stats.bytes, self.reached));
+        let time = self.stats.closing_entry();
+        let gap = GapEntry::new(self.stats.base, self.stats.bytes, self.reached);
         for file in &mut self.files {
             match file.kind {
                 FileKind::TimeIndex => time.iter().for_each(|entry| entry.encode(&mut file.buffer)),

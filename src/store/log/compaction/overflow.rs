@@ -41,7 +41,8 @@ impl Overflow {
         if !self.superseded.holds(end) {
             return Ok(false);
         }
-        let (mut numbers, mut result) = (first.saturating_add(batches.records.start)..end, Ok(()));
+        let mut numbers = first.saturating_add(batches.records.start)..end;
+        let mut result = Ok(());
         self.records = end;
         if counts {
             let read = each_record(batches.bytes()?, header, |record| {

@@ -109,7 +109,8 @@ impl Pass {
         limits: PassLimits,
         now_ms: i64,
     ) -> Self {
-        let (segments, before) = (reader.shared.segments(), *reader.shared.progress.lock());
+        let segments = reader.shared.segments();
+        let before = *reader.shared.progress.lock();
         let rules = SieveRules {
             map: KeyMap::new(limits.map_bytes, limits.seed),
             superseded: Superseded::default(),
@@ -182,7 +183,8 @@ impl Pass {
 
     /// Returns the segment at position `at` and its end, if it is below `limit` and the end of the pass.
     fn segment(&self, at: usize, limit: Offset) -> Option<(&Arc<Segment>, Offset)> {
-        let (segment, next) = (self.segments.get(at)?, self.segments.get(at.saturating_add(1))?);
+        let segment = self.segments.get(at)?;
+        let next = self.segments.get(at.saturating_add(1))?;
         (segment.base < limit && next.base <= self.end).then_some((segment, next.base))
     }
 
@@ -208,7 +210,8 @@ impl Pass {
     fn map_batch(&mut self) -> Result<Step, StoreError> {
         let Some(mut batches) = self.take_batches()? else { return Ok(self.end_mapping(self.end)) };
         let header = batches.advance()?;
-        let (dirty_from, mut full_at) = (self.before.clean_end, None);
+        let dirty_from = self.before.clean_end;
+        let mut full_at = None;
         if header.last_offset() >= dirty_from && !header.is_control() && !self.aborted.holds(&self.reader, &header)? {
             let map = &mut self.rules.map;
             let mapped = each_record(batches.bytes()?, &header, |record| {
@@ -233,7 +236,8 @@ impl Pass {
     fn begin_numbering(&mut self, Batches { chain, .. }: &Batches) -> Result<Step, StoreError> {
         self.rules.map = KeyMap::new(0, self.limits.seed);
         let runs = Runs::create(&chain.segment.location, chain.segment.base, self.limits.low_free_bytes)?;
-        (self.at, self.phase) = (self.first_segment(), Phase::Numbering(Box::new(Overflow::new(runs, &self.limits))));
+        self.at = self.first_segment();
+        self.phase = Phase::Numbering(Box::new(Overflow::new(runs, &self.limits)));
         Ok(Step::Read(0))
     }
 
@@ -254,7 +258,8 @@ impl Pass {
             return Ok(self.map_again());
         }
         overflow.close()?;
-        (self.rules.map_end, self.phase) = (reached, Phase::Merging(overflow));
+        self.rules.map_end = reached;
+        self.phase = Phase::Merging(overflow);
         Ok(Step::Read(0))
     }
 
@@ -270,7 +275,8 @@ impl Pass {
     /// Goes back to the map, and this time as far as that reaches. The next pass continues from there.
     fn map_again(&mut self) -> Step {
         self.rules.map = KeyMap::new(self.limits.map_bytes, self.limits.seed);
-        (self.at, self.phase) = (first_dirty(&self.segments, &self.before), Phase::Mapping);
+        self.at = first_dirty(&self.segments, &self.before);
+        self.phase = Phase::Mapping;
         self.has_mapped_again = true;
         Step::Read(0)
     }
@@ -280,7 +286,8 @@ impl Pass {
             self.phase = Phase::Merging(overflow);
             return Ok(Step::Read(bytes));
         }
-        (self.rules.superseded, self.firsts) = (overflow.superseded, overflow.firsts);
+        self.rules.superseded = overflow.superseded;
+        self.firsts = overflow.firsts;
         Ok(self.end_mapping(self.rules.map_end))
     }
 
@@ -328,7 +335,8 @@ impl Pass {
         match (&mut group.output, fate) {
             (None, Fate::Kept) if !merges && !has_index_entry => {}
             (None, _) => {
-                let (location, base) = (&batches.chain.segment.location, batches.chain.segment.base);
+                let location = &batches.chain.segment.location;
+                let base = batches.chain.segment.base;
                 group.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
                 self.sieve = group.sieve.clone();
                 self.phase = Phase::Sifting(Some(group));

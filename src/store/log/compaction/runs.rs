@@ -59,7 +59,8 @@ impl Runs {
         let label = format!("the sorted keys of {}", path_text(&location.dir));
         let file = location.disk.create_bulk(&path).map_err(|error| StoreError::from_write(&label, &error))?;
         remove_if_there(&*location.disk, &path)?;
-        let (runs, heads) = (Vec::new(), BinaryHeap::new());
+        let runs = Vec::new();
+        let heads = BinaryHeap::new();
         Ok(Self {
             location: location.clone(),
             file,
@@ -78,7 +79,8 @@ impl Runs {
         if free_bytes(&self.location)?.saturating_sub(as_u64(map.bytes())) < self.spared_bytes {
             return Err(StoreError::Full(format!("{} do not fit", self.label)));
         }
-        let (start, mut block) = (self.written, Vec::new());
+        let start = self.written;
+        let mut block = Vec::new();
         map.drain(|key, record| {
             block.extend_from_slice(key);
             block.extend_from_slice(&record.to_be_bytes());
@@ -116,7 +118,8 @@ impl Runs {
     fn advance(&mut self, number: usize) -> Result<(), StoreError> {
         let Some(run) = self.runs.get_mut(number) else { return Ok(()) };
         if run.at >= run.block.len() && !run.unread.is_empty() {
-            (run.block, run.at) = (read_block(&*self.file, run.unread.start, &self.label)?, 0);
+            run.block = read_block(&*self.file, run.unread.start, &self.label)?;
+            run.at = 0;
             let bytes = as_u64(run.block.len().saturating_add(HEAD_BYTES));
             run.unread.start = run.unread.start.saturating_add(bytes);
             self.read_bytes = self.read_bytes.saturating_add(bytes);

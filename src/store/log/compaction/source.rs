@@ -86,7 +86,8 @@ pub(super) struct AbortedLookup {
 
 impl AbortedLookup {
     pub(super) fn holds(&mut self, reader: &LogReader, header: &Header) -> Result<bool, StoreError> {
-        let (producer_id, offset) = (header.producer_id, header.base_offset);
+        let producer_id = header.producer_id;
+        let offset = header.base_offset;
         if !header.is_transactional() {
             return Ok(false);
         }

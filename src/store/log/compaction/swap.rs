@@ -180,7 +180,8 @@ impl Log {
 
     /// Runs steps 1 and 2, and shows the new segment to readers.
     fn swap(&mut self, new: &Replacement, members: Range<usize>, progress: Progress) -> Result<(), StoreError> {
-        let (location, base) = (self.shared.location.clone(), new.stats.base);
+        let location = self.shared.location.clone();
+        let base = new.stats.base;
         let disk = &*location.disk;
         let rename = |kind| {
             let path = location.path(base, kind);
@@ -287,7 +288,8 @@ impl SwapRemains {
 fn end_of_segment(location: &LogDir, base: Offset) -> Result<Option<Offset>, StoreError> {
     let segment = Segment::new(location, base, size_of_segment(location, base)?, &Indexes::New);
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
-    let (mut pos, mut end) = (0_u64, base);
+    let mut pos = 0_u64;
+    let mut end = base;
     loop {
         match window.walk(pos)? {
             Walked::Batch(header, size) => (pos, end) = (pos.saturating_add(as_u64(size)), header.next_offset()),

@@ -45,9 +45,11 @@ pub(super) fn rebuild(
     damaged: &[PathBuf],
 ) -> Result<Option<RecoveryPoint>, StoreError> {
     let bases: Vec<Offset> = DirListing::of(location, facts)?.bases.into_iter().collect();
-    let (first, active) = (bases.first().copied().unwrap_or(0), bases.last().copied().unwrap_or(0));
+    let first = bases.first().copied().unwrap_or(0);
+    let active = bases.last().copied().unwrap_or(0);
     let listed_end = remove_invalid_snapshots(location)?.max(facts.point.map_or(0, |point| point.snapshot_at));
-    let (engine, epochs) = (Partition::new(first, first), LeaderEpochs::default());
+    let engine = Partition::new(first, first);
+    let epochs = LeaderEpochs::default();
     let mut replayed = Replayed { engine, epochs, point: facts.point, synced_at: None };
     let mut indexes = TxnIndexCopies::default();
     for base in &bases {
@@ -87,8 +89,11 @@ pub(super) fn rebuild(
 impl Replayed {
     /// Returns the contents of the segment's transaction index and list of gaps.
     fn segment(&mut self, location: &LogDir, base: Offset, end: Offset) -> Result<(Vec<u8>, Vec<u8>), StoreError> {
-        let (mut window, mut aborted, mut gaps) = (window(location, base)?, Vec::new(), Vec::new());
-        let (mut pos, mut reached) = (0_u64, base);
+        let mut window = window(location, base)?;
+        let mut aborted = Vec::new();
+        let mut gaps = Vec::new();
+        let mut pos = 0_u64;
+        let mut reached = base;
         self.pass(base, pos, reached);
         while reached < end
             && let Walked::Batch(header, size) = window.walk(pos)?
@@ -101,7 +106,8 @@ impl Replayed {
             self.epochs.record(header.leader_epoch, header.base_offset);
             let gap = GapEntry::new(base, pos, header.base_offset).filter(|_| header.base_offset != reached);
             gap.inspect(|entry| entry.encode(&mut gaps));
-            (pos, reached) = (pos.saturating_add(as_u64(size)), header.next_offset());
+            pos = pos.saturating_add(as_u64(size));
+            reached = header.next_offset();
             self.pass(base, pos, reached);
         }
         self.engine.expire(Now::default(), 0);

@@ -36,7 +36,8 @@ impl Files {
     pub(super) fn read(location: LogDir, facts: &LogFacts<'_>) -> Result<Self, StoreError> {
         let synced = facts.point.map_or(0, |point| point.synced_offset);
         let reached = synced.max(facts.proven_end).max(facts.log_start);
-        let (epochs, starts) = (LeaderEpochs::default(), facts.starts.clone());
+        let epochs = LeaderEpochs::default();
+        let starts = facts.starts.clone();
         let mut layout = Layout { location, bases: Vec::new(), gaps_end: 0, epochs, epochs_end: synced, starts };
         let LogDir { disk, dir } = &layout.location;
         if !disk.exists(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error))? {
@@ -54,7 +55,8 @@ impl Files {
 
     /// Opens the same log in a backup.
     pub(super) fn source(&self, location: LogDir) -> Result<Source, StoreError> {
-        let (starts, tail) = (&self.layout.starts, Tail::MayBeTorn);
+        let starts = &self.layout.starts;
+        let tail = Tail::MayBeTorn;
         let facts = LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail, starts };
         let Self { mut layout, progress, .. } = Self::read(location, &facts)?;
         // A backup's file of leader epochs is as old as the log's recovery point, which is unknown here.
@@ -77,7 +79,9 @@ fn compacted_end(layout: &Layout) -> Result<Offset, StoreError> {
         if matches!(GapList::read(&layout.location, *base, pieces.size())?, GapList::Valid { .. }) {
             return Ok(*end);
         }
-        let (mut reached, mut has_gap, mut ascends) = (Some(*base), false, true);
+        let mut reached = Some(*base);
+        let mut has_gap = false;
+        let mut ascends = true;
         while let Some(piece) = pieces.next()? {
             let Piece::Batch(batch) = piece else {
                 reached = None;

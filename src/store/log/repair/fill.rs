@@ -71,7 +71,8 @@ pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<Source>) 
 impl Planner<'_> {
     /// Fills the offsets between the log start and the first segment.
     fn missing_front(&mut self) -> Result<(), StoreError> {
-        let (log_start, first) = (self.state.facts.log_start, self.files.layout.bases.first().copied());
+        let log_start = self.state.facts.log_start;
+        let first = self.files.layout.bases.first().copied();
         if first.is_some_and(|first| first <= log_start) {
             return Ok(());
         }
@@ -84,7 +85,8 @@ impl Planner<'_> {
 
     /// Adds an empty segment if the active one was empty and is missing, or if the log would end with a compacted one.
     fn missing_active(&mut self) {
-        let (end, edits) = (self.plan.end, &mut self.plan.edits.0);
+        let end = self.plan.end;
+        let edits = &mut self.plan.edits.0;
         let last = self.files.layout.bases.last().copied().max(edits.last().map(|edit| edit.segment)).unwrap_or(0);
         let is_named = self.state.facts.point.is_some_and(|point| point.active_base == end);
         if last < end && (is_named || last < self.plan.gaps_end) {
@@ -171,8 +173,10 @@ impl Planner<'_> {
     }
 
     fn hole(&mut self, mut hole: Hole) -> Result<(), StoreError> {
-        let (first, start) = (self.plan.edits.0.len(), hole.offsets.start);
-        let (segment, bytes) = (hole.segment, hole.bytes.clone());
+        let first = self.plan.edits.0.len();
+        let start = hole.offsets.start;
+        let segment = hole.segment;
+        let bytes = hole.bytes.clone();
         self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: Losses::Refuse });
         let is_log_end = hole.offsets.end == Offset::MAX;
         while self.take_remains(&mut hole)? {}
@@ -196,12 +200,14 @@ impl Planner<'_> {
 
     /// Returns an offset that the log had not passed, for a hole at its end.
     fn log_end(&self, hole: &Hole) -> Offset {
-        let (facts, start) = (&self.state.facts, hole.offsets.start);
+        let facts = &self.state.facts;
+        let start = hole.offsets.start;
         let snapshots = self.files.evidence.snapshots.keys().copied();
         let known = snapshots.fold(self.files.reached, Offset::max).max(start);
         let is_at_point = facts.point.is_some_and(|point| {
             // A clean shutdown stores no point for a damaged log, so bytes beyond the point outweigh it.
-            let (hole_end, point_end) = ((hole.segment, hole.bytes.end), (point.active_base, point.synced_pos));
+            let hole_end = (hole.segment, hole.bytes.end);
+            let point_end = (point.active_base, point.synced_pos);
             point.synced_offset == known && (hole_end == point_end || facts.clean && hole_end < point_end)
         });
         let is_whole = hole.bytes.is_empty() && known == start;
@@ -210,7 +216,8 @@ impl Planner<'_> {
 
     /// Deals with the first batch of the hole if its header can be trusted, and takes it out of the hole.
     fn take_remains(&mut self, hole: &mut Hole) -> Result<bool, StoreError> {
-        let (layout, start) = (&self.files.layout, hole.bytes.start);
+        let layout = &self.files.layout;
+        let start = hole.bytes.start;
         if hole.bytes.is_empty() {
             return Ok(false);
         }
@@ -247,14 +254,18 @@ impl Planner<'_> {
         }
         self.note((hole.segment, start), offsets, kind);
         self.push(Part::Bytes(batch));
-        (hole.bytes.start, hole.offsets.start, hole.before) = (bytes.end, header.next_offset(), Some(header));
+        hole.bytes.start = bytes.end;
+        hole.offsets.start = header.next_offset();
+        hole.before = Some(header);
         self.plan.end = header.next_offset();
         Ok(true)
     }
 
     /// Returns the header of `batch`, which is `damaged` put right, with the fields that no checksum covers.
     fn place_remains(&self, hole: &Hole, damaged: &[u8], batch: &[u8]) -> Option<Header> {
-        let (layout, stored, summed) = (&self.files.layout, Header::read(damaged)?, Header::read(batch)?);
+        let layout = &self.files.layout;
+        let stored = Header::read(damaged)?;
+        let summed = Header::read(batch)?;
         let fits = |base: &Offset| {
             *base >= hole.offsets.start && Header { base_offset: *base, ..summed }.next_offset() <= hole.offsets.end
         };
@@ -275,7 +286,8 @@ impl Planner<'_> {
     /// Fills the hole from the backup, and gives up the rest.
     fn take_backup(&mut self, hole: &Hole, is_log_end: bool) -> Result<(), StoreError> {
         let Some(mut source) = self.source.take() else { return self.lose(hole, hole.offsets.clone(), None) };
-        let (mut rest, hole) = (hole.offsets.clone(), &mut hole.clone());
+        let mut rest = hole.offsets.clone();
+        let hole = &mut hole.clone();
         if let Some(why) = source.objection(&self.files.layout, hole)? {
             self.lose(hole, rest.clone(), Some(why))?;
             rest.start = rest.end;
@@ -355,7 +367,8 @@ impl Planner<'_> {
     /// Returns the header of the hole's bytes if they are one batch that cannot be a marker. Its length and its offsets
     /// then both match the hole, though its other fields may be wrong.
     fn lone_data_batch(&self, hole: &Hole) -> Result<Option<(Header, Vec<u8>)>, StoreError> {
-        let (layout, size) = (&self.files.layout, hole.bytes.end - hole.bytes.start);
+        let layout = &self.files.layout;
+        let size = hole.bytes.end - hole.bytes.start;
         let head = hole.bytes.start..hole.bytes.end.min(hole.bytes.start.saturating_add(as_u64(HEADER_BYTES)));
         let bytes = if head.is_empty() { Vec::new() } else { read(&layout.location, hole.segment, &head)? };
         let fits = |header: &Header| {
@@ -397,10 +410,13 @@ impl Planner<'_> {
         let synced = state.facts.point.map_or(0, |point| point.synced_offset);
         for loss in &losses {
             let part = plan.edits.0.get_mut(loss.at.0).and_then(|edit| edit.with.get_mut(loss.at.1));
-            part.into_iter().for_each(|part| *part = Part::Bytes(loss.encode(files, &resolved.markers, synced)));
+            if let Some(part) = part {
+                *part = Part::Bytes(loss.encode(files, &resolved.markers, synced));
+            }
         }
         plan.markers = resolved.markers.iter().map(|(at, (producer, outcome))| (*at, producer.id, *outcome)).collect();
-        (plan.incomplete, plan.unknown) = (resolved.incomplete, resolved.unknown);
+        plan.incomplete = resolved.incomplete;
+        plan.unknown = resolved.unknown;
         plan.obstacle = resolved.unplaced.first().map(|id| {
             format!(
                 "its files disagree on the transactions of producer id {id}: the lost offsets have no room for a marker"
@@ -415,7 +431,9 @@ impl Loss {
     fn encode(&self, files: &Files, markers: &SortedMap<Offset, (Producer, Outcome)>, synced: Offset) -> Vec<u8> {
         let Self { offsets, hole, .. } = self;
         let wall_ms = hole.before.or(hole.after).map_or(-1, |header| header.max_timestamp);
-        let (mut bytes, mut start, mut epoch) = (Vec::new(), offsets.start, 0);
+        let mut bytes = Vec::new();
+        let mut start = offsets.start;
+        let mut epoch = 0;
         while start < offsets.end {
             epoch = files.layout.epoch_in(hole, start).max(epoch);
             match markers.range(start..offsets.end).next() {

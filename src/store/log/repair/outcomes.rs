@@ -82,7 +82,10 @@ pub(super) struct Resolved {
 
 impl<'a> Outcomes<'a> {
     pub(super) fn new(evidence: &'a Evidence, state: &'a LogState<'a>) -> Self {
-        let (losses, writers, open, wanted) = (Vec::new(), SortedMap::new(), SortedMap::new(), Vec::new());
+        let losses = Vec::new();
+        let writers = SortedMap::new();
+        let open = SortedMap::new();
+        let wanted = Vec::new();
         Self { evidence, state, losses, writers, open, snapshots_from: 0, wanted, resolved: Resolved::default() }
     }
 
@@ -115,7 +118,8 @@ impl<'a> Outcomes<'a> {
     fn take(&mut self, header: &Header, outcome: Option<Outcome>, state: Records) {
         let Some(producer) = header.producer() else { return };
         self.pass_snapshots(header.base_offset);
-        let (losses, before) = (self.losses.len(), self.writers.get(&producer.id).copied());
+        let losses = self.losses.len();
+        let before = self.writers.get(&producer.id).copied();
         let follows_loss = before.map_or(0, |before| before.losses) < losses;
         let mut writer = Writer { epoch: producer.epoch, next_sequence: 0, losses };
         if header.is_control() {
@@ -123,7 +127,9 @@ impl<'a> Outcomes<'a> {
             if follows_loss && outcome == Some(Outcome::Commit) && !self.open.contains_key(&producer.id) {
                 self.report(producer.id, header.base_offset, outcome, Records::MayLackSome);
             }
-            outcome.into_iter().for_each(|outcome| self.close(producer.id, Some((header.base_offset, outcome))));
+            if let Some(outcome) = outcome {
+                self.close(producer.id, Some((header.base_offset, outcome)));
+            }
         } else {
             writer.next_sequence = add_sequence(header.last_sequence(), 1);
             let is_first = header.base_sequence == 0 && before.is_none_or(|it| it.epoch != producer.epoch);
@@ -137,11 +143,13 @@ impl<'a> Outcomes<'a> {
     }
 
     fn extend(&mut self, header: &Header, producer: Producer, state: Records, is_next: bool) {
-        let (losses, last) = (self.losses.len(), header.last_offset());
+        let losses = self.losses.len();
+        let last = header.last_offset();
         let stretches = self.open.entry(producer.id).or_default();
         match stretches.last_mut() {
             Some(stretch) if stretch.losses.0 == losses => {
-                (stretch.last, stretch.state) = (last, stretch.state.min(Records::LackSome).max(state));
+                stretch.last = last;
+                stretch.state = stretch.state.min(Records::LackSome).max(state);
             }
             earlier => {
                 if let Some(earlier) = earlier {
@@ -168,10 +176,9 @@ impl<'a> Outcomes<'a> {
             }
             let stretches = self.open.entry(producer.id).or_default();
             if stretches.last().is_none_or(|earlier| earlier.last < *first) {
-                stretches
-                    .last_mut()
-                    .into_iter()
-                    .for_each(|earlier| earlier.losses.1 = Some(losses.0.saturating_add(1)));
+                if let Some(earlier) = stretches.last_mut() {
+                    earlier.losses.1 = Some(losses.0.saturating_add(1));
+                }
                 stretches.push(Stretch {
                     producer: *producer,
                     first: *first,
@@ -195,8 +202,8 @@ impl<'a> Outcomes<'a> {
             if let Some(later) = later.filter(|later| later.producer.epoch > stretch.producer.epoch) {
                 ended_by = later.first;
             }
-            let (losses, markers) =
-                (stretch.losses.0..stretch.losses.1.unwrap_or(self.losses.len()), self.wanted.len());
+            let losses = stretch.losses.0..stretch.losses.1.unwrap_or(self.losses.len());
+            let markers = self.wanted.len();
             let mut state = stretch.state;
             if !losses.is_empty() {
                 outcome = self.resolve(stretch, losses, outcome, ended_by);
@@ -209,7 +216,9 @@ impl<'a> Outcomes<'a> {
             }
             later = Some(stretch);
         }
-        lacking.into_iter().for_each(|(first, outcome, state)| self.report(producer_id, first, outcome, state));
+        if let Some((first, outcome, state)) = lacking {
+            self.report(producer_id, first, outcome, state);
+        }
     }
 
     fn report(&mut self, producer_id: i64, offset: Offset, outcome: Option<Outcome>, state: Records) {
@@ -229,7 +238,9 @@ impl<'a> Outcomes<'a> {
         otherwise: Option<Outcome>,
         mut ended_by: Offset,
     ) -> Option<Outcome> {
-        let (id, last, evidence) = (stretch.producer.id, stretch.last, self.evidence);
+        let id = stretch.producer.id;
+        let last = stretch.last;
+        let evidence = self.evidence;
         let mut aborts = evidence.aborted.range((id, last)..=(id, Offset::MAX)).map(|(_, entry)| entry);
         let next_abort = aborts.next();
         if next_abort.is_some_and(|entry| entry.first_offset <= last) {

@@ -68,7 +68,8 @@ fn rewrite(location: &LogDir, base: Offset, edits: &[&Edit], backup: Option<&Log
     for edit in edits.iter().filter(|edit| !edit.bytes.is_empty()) {
         keep(location, base, &edit.bytes)?;
     }
-    let (mut output, mut pos) = (Output::create(location, &path)?, 0);
+    let mut output = Output::create(location, &path)?;
+    let mut pos = 0;
     for edit in edits {
         output.copy(location, base, pos..edit.bytes.start)?;
         for part in &edit.with {
@@ -121,7 +122,8 @@ impl Output {
     fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         let written = self.file.write_at(&[IoSlice::new(bytes)], self.size);
         written.map_err(|error| StoreError::from_write(&path_text(&self.path), &error))?;
-        (self.size, self.sum) = (self.size.saturating_add(as_u64(bytes.len())), crc32c::crc32c_append(self.sum, bytes));
+        self.size = self.size.saturating_add(as_u64(bytes.len()));
+        self.sum = crc32c::crc32c_append(self.sum, bytes);
         Ok(())
     }
 

@@ -42,7 +42,8 @@ pub(super) enum Offer {
 
 impl Source {
     pub(super) fn new(layout: Layout, is_compacted_alike: bool) -> Self {
-        let (checking, taking) = (Survey::new(layout.clone()), Survey::new(layout.clone()));
+        let checking = Survey::new(layout.clone());
+        let taking = Survey::new(layout.clone());
         Self { layout, is_compacted_alike, has_diverged: false, checking, taking }
     }
 
@@ -74,7 +75,8 @@ impl Source {
                 Found::Batch(found) if identity(&found.header) == identity(&header) && is_near(&found.header) => {
                     let original =
                         with_front(&read(&self.layout.location, found.segment, &found.bytes)?, &found.header);
-                    let (base_offset, leader_epoch) = (found.header.base_offset, found.header.leader_epoch);
+                    let base_offset = found.header.base_offset;
+                    let leader_epoch = found.header.leader_epoch;
                     let placed = Header { base_offset, leader_epoch, ..header };
                     if is_within(&placed) && is_made_from(&with_front(batch, &placed), &original) {
                         return Ok(Ok(placed));
@@ -108,7 +110,9 @@ impl Source {
         };
         let from = hole.before.filter(|before| before.next_offset() > ours.gaps_end);
         skip_below(&mut self.checking, from.map_or(hole.offsets.start, |before| before.base_offset))?;
-        let (mut bytes, mut is_whole, mut is_foreign) = (0_u64, true, self.has_diverged);
+        let mut bytes = 0_u64;
+        let mut is_whole = true;
+        let mut is_foreign = self.has_diverged;
         while let Some(found) = next_below(&mut self.checking, hole.offsets.end)? {
             match found {
                 Found::Batch(Stored { header, .. }) if header.next_offset() <= hole.offsets.start => {
@@ -184,7 +188,8 @@ fn is_made_from(batch: &[u8], original: &[u8]) -> bool {
         return true;
     }
     let (Some(header), Some(before)) = (Header::read(batch), Header::read(original)) else { return false };
-    let (mut kept, mut survivors) = (Vec::new(), Survivors::default());
+    let mut kept = Vec::new();
+    let mut survivors = Survivors::default();
     let read = each_record(batch, &header, |record| kept.push(record.offset)).and_then(|()| {
         each_record(original, &before, |record| survivors.push(record, kept.binary_search(&record.offset).is_ok()))
     });

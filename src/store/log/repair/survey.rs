@@ -104,7 +104,9 @@ impl Layout {
 impl Survey {
     pub(super) fn new(layout: Layout) -> Self {
         let next_offset = layout.bases.first().copied().unwrap_or(0);
-        let (reading, ahead, found) = ((0, None), VecDeque::new(), VecDeque::new());
+        let reading = (0, None);
+        let ahead = VecDeque::new();
+        let found = VecDeque::new();
         Self { layout, reading, ahead, at: 0, gaps: None, next_offset, last: None, invalid: None, doubted: None, found }
     }
 
@@ -120,7 +122,8 @@ impl Survey {
         while self.found.is_empty() {
             self.read_ahead()?;
             if self.gaps.is_none() && !self.ahead.is_empty() {
-                let (location, base) = (&self.layout.location, self.segment());
+                let location = &self.layout.location;
+                let base = self.segment();
                 self.gaps = Some(GapList::read(location, base, size_of_segment(location, base)?)?);
             }
             match self.ahead.pop_front() {
@@ -185,12 +188,14 @@ impl Survey {
         let Some(base_offset) = base_offset else { return self.reject(batch.bytes) };
         let placed = Header { base_offset, ..batch.header };
         let header = Header { leader_epoch: self.leader_epoch(&placed), ..placed };
-        (batch.is_mended, batch.header) = (batch.is_mended || header != batch.header, header);
+        batch.is_mended = batch.is_mended || header != batch.header;
+        batch.header = header;
         let start = self.start_at(batch.bytes.start, self.next_offset);
         if self.invalid.is_some() || start.is_some_and(|start| start < base_offset) {
             self.hole(batch.bytes.start, base_offset, Some(header));
         }
-        (self.next_offset, self.last) = (header.next_offset(), Some(header));
+        self.next_offset = header.next_offset();
+        self.last = Some(header);
         self.found.push_back(Found::Batch(batch));
     }
 
@@ -200,11 +205,15 @@ impl Survey {
         if self.invalid.is_some() || self.next_offset < end {
             self.hole(size, end, None);
         }
-        (self.at, self.gaps, self.next_offset, self.doubted) = (self.at.saturating_add(1), None, end, None);
+        self.at = self.at.saturating_add(1);
+        self.gaps = None;
+        self.next_offset = end;
+        self.doubted = None;
     }
 
     fn hole(&mut self, pos: u64, end: Offset, after: Option<Header>) {
-        let (segment, bytes) = (self.segment(), self.invalid.take().unwrap_or(pos..pos));
+        let segment = self.segment();
+        let bytes = self.invalid.take().unwrap_or(pos..pos);
         let start = self.start_at(bytes.start, self.next_offset).map_or(self.next_offset, |start| start.min(end));
         self.found.push_back(Found::Hole(Hole { segment, bytes, offsets: start..end, before: self.last, after }));
     }
@@ -240,7 +249,9 @@ impl Survey {
 
     /// Returns the batch's true base offset, or `None` if that is in doubt.
     fn place(&mut self, Stored { header, bytes, .. }: &Stored) -> Option<Offset> {
-        let (own, start, follower) = (header.base_offset, self.next_offset, self.follower(0));
+        let own = header.base_offset;
+        let start = self.next_offset;
+        let follower = self.follower(0);
         let Some(exact) = self.start_at(bytes.start, start).filter(|_| self.invalid.is_none()) else {
             return self.place_in_gap(header);
         };
@@ -256,7 +267,9 @@ impl Survey {
 
     /// Places a batch after invalid bytes or in a compacted segment, where it may begin anywhere.
     fn place_in_gap(&mut self, header: &Header) -> Option<Offset> {
-        let (own, start, follower) = (header.base_offset, self.next_offset, self.follower(0));
+        let own = header.base_offset;
+        let start = self.next_offset;
+        let follower = self.follower(0);
         let others = || self.other_bases(header, start, follower);
         let next = match self.ahead.front() {
             Some(Ahead::Piece(Piece::Batch(next))) => Some(next),
@@ -287,8 +300,10 @@ impl Survey {
 
     /// Returns the batch's true leader epoch. One that `meta.db` does not know stays unless a flipped bit explains it.
     fn leader_epoch(&self, header: &Header) -> i32 {
-        let (layout, own) = (&self.layout, header.leader_epoch);
-        let (floor, filed) = (self.last.map_or(0, |last| last.leader_epoch), layout.filed_epoch(header.base_offset));
+        let layout = &self.layout;
+        let own = header.leader_epoch;
+        let floor = self.last.map_or(0, |last| last.leader_epoch);
+        let filed = layout.filed_epoch(header.base_offset);
         if own == floor && filed.is_none_or(|filed| filed == own) {
             return own;
         }

@@ -43,7 +43,9 @@ impl<E: Entry> IndexCursor<E> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(StoreError::from_read(&path.display().to_string(), &error)),
         };
-        let (chunk, next, last) = (Vec::new(), None, None);
+        let chunk = Vec::new();
+        let next = None;
+        let last = None;
         let mut entries = Self { file, path, base, at: 0, chunk, chunk_at: 0, next, last, given_up: false };
         entries.read();
         Ok(entries)
@@ -71,7 +73,8 @@ impl<E: Entry> IndexCursor<E> {
     }
 
     fn give_up(&mut self) {
-        (self.next, self.given_up) = (None, true);
+        self.next = None;
+        self.given_up = true;
     }
 
     fn report_mismatch(&self, findings: &mut Vec<Finding>) {
@@ -105,7 +108,8 @@ pub(super) struct IndexCursors {
 impl IndexCursors {
     /// Checks the indexes against the next batch, which is at `pos`.
     pub(super) fn pass(&mut self, header: &Header, pos: u64, findings: &mut Vec<Finding>) {
-        let (base, last) = (self.offsets.base, header.last_offset());
+        let base = self.offsets.base;
+        let last = header.last_offset();
         let at = |relative: i32| base.saturating_add(i64::from(relative));
         self.offsets.pass(
             |entry| i64::from(entry.position).cmp(&pos.cast_signed()),
