@@ -185,7 +185,7 @@ impl Follower {
     }
 
     pub fn announce(&mut self, condition: Condition) -> Result<Roster, Unavailable> {
-        announce(&mut *self.chain.journal, &self.mirror.setup, (false, self.chain.confirmed.number), condition)
+        announce(&mut *self.chain.journal, &self.mirror.setup, false, self.chain.confirmed.number, condition)
     }
 
     /// Withdraws the row of this process, or of an earlier one with its node id.

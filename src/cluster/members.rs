@@ -268,7 +268,8 @@ impl Description {
 pub(super) fn announce(
     journal: &mut dyn SharedJournal,
     setup: &Setup,
-    (leads, position): (bool, i64),
+    leads: bool,
+    position: i64,
     condition: Condition,
 ) -> Result<Roster, Unavailable> {
     let mut body = Writer::versioned(VERSION);

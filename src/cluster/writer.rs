@@ -467,7 +467,7 @@ impl Writer {
         if let Some(error) = self.ended.get() {
             return Err(Unavailable::new(error.why().to_owned()));
         }
-        let roster = announce(&mut **control, &self.mirror.setup, (true, self.position()), condition)?;
+        let roster = announce(&mut **control, &self.mirror.setup, true, self.position(), condition)?;
         if let Some(reason) = &roster.halted {
             self.end_with(Fate::InDoubt, StoreError::Broken(halted_advice(reason)));
         }

@@ -83,10 +83,12 @@ async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Re
 
 impl ClusterPorts {
     pub(super) fn new(
-        (config, clock): (&Arc<Config>, &Clock),
+        config: &Arc<Config>,
+        clock: &Clock,
         shared: &Shared,
         sockets: BoundSockets,
-        (keys, http_tls): (Keys, HttpTls),
+        keys: Keys,
+        http_tls: HttpTls,
         is_leaving: Arc<std::sync::atomic::AtomicBool>,
     ) -> Result<Self, StartError> {
         let Shared { metrics, connected, rounds } = shared;

@@ -124,7 +124,7 @@ pub(super) async fn open(
     let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
         declared::check(&config)?;
         let is_leaving = Arc::clone(&progress.is_leaving);
-        let mut ports = Box::new(ClusterPorts::new((&config, &clock), &shared, sockets, (keys, http_tls), is_leaving)?);
+        let mut ports = Box::new(ClusterPorts::new(&config, &clock, &shared, sockets, keys, http_tls, is_leaving)?);
         let lead = take_over(ports.member.clone(), inputs, back_ends, wrap_disk, &on_broken);
         let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else {
             ports.close().await;
@@ -157,7 +157,7 @@ pub(super) async fn open(
     progress.is_listening.store(true, Ordering::SeqCst);
     let mut ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), history);
     ops.token_keys = token_keys;
-    let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, (shared, traces))?;
+    let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, shared, traces)?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
     broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
     Ok(Some(Running { listening, admin, console, broker, stop, tasks, threads, leader, _lock: lock }))
@@ -174,7 +174,8 @@ fn accept(
     waiting: Waiting,
     listening: Vec<(ListenerName, SocketAddr)>,
     ops: Ops,
-    (shared, traces): (Shared, Option<Arc<Traces>>),
+    shared: Shared,
+    traces: Option<Arc<Traces>>,
 ) -> Result<Serving, StartError> {
     let advertised = sockets::advertised(&ops.config, &listening).into_iter();
     let advertised = advertised.map(|(name, address)| (name, address.host, address.port)).collect();

@@ -26,7 +26,7 @@ pub(super) fn of<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> 
         let fields = Fields::of_signed(signed)?;
         let signed = match fields.is_version_1 && fields.extensions().next().is_none() {
             true => encode(SEQUENCE, &[VERSION_3, fields.unversioned]),
-            false => with_policies_flag(signed, &fields, (TRUE, FALSE))?,
+            false => with_policies_flag(signed, &fields, TRUE, FALSE)?,
         };
         Some(encode(SEQUENCE, &[&signed, parts.0]))
     };
@@ -38,12 +38,12 @@ fn original(signed: &[u8]) -> Option<Vec<u8>> {
     let fields = Fields::of_signed(signed)?;
     match fields.extensions().next() {
         None => Some(encode(SEQUENCE, &[fields.unversioned])),
-        Some(_) => with_policies_flag(signed, &fields, (FALSE, TRUE)),
+        Some(_) => with_policies_flag(signed, &fields, FALSE, TRUE),
     }
 }
 
 /// Returns `None` unless the list of policies has the flag `from`.
-fn with_policies_flag(signed: &[u8], fields: &Fields<'_>, (from, to): (u8, u8)) -> Option<Vec<u8>> {
+fn with_policies_flag(signed: &[u8], fields: &Fields<'_>, from: u8, to: u8) -> Option<Vec<u8>> {
     let flag = fields.extensions().find(|extension| extension.id == POLICIES)?.critical.filter(|it| **it == from)?;
     Some(signed.iter().map(|byte| if std::ptr::eq(byte, flag) { to } else { *byte }).collect())
 }

@@ -58,7 +58,7 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let requested: Vec<&PartitionFetch> =
         session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, (&requested, &nodes), isolation, &limits.at_most(quota.max_bytes())).await,
+        Ok(isolation) => fetch(ctx, call, &requested, &nodes, isolation, &limits.at_most(quota.max_bytes())).await,
         Err(refusal) => {
             requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
         }
@@ -190,7 +190,8 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 async fn fetch(
     ctx: &FetchCtx<'_>,
     call: &Call,
-    (requested, mut nodes): (&[&PartitionFetch], &[i32]),
+    requested: &[&PartitionFetch],
+    mut nodes: &[i32],
     isolation: Isolation,
     limits: &FetchLimits,
 ) -> Vec<FetchEntry> {

@@ -123,7 +123,7 @@ fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
 fn store(copier: &mut Copier<'_>, state: &State) -> Result<Rows, Failure> {
     let target = &mut copier.target;
     target.reserve_producer_id(state.transactions.iter().map(|it| it.producer.id).max().unwrap_or(0))?;
-    let mut rows = state.rows(&target.stored()?, (&target.catalog, copier.selection), copier.clock.now().wall_ms);
+    let mut rows = state.rows(&target.stored()?, &target.catalog, copier.selection, copier.clock.now().wall_ms);
     for (name, copied) in &copier.copied {
         let (part, row) = target.row(name)?;
         rows.put(RowKey::Part(part), Some(RowValue::Part(PartitionRow { log_start: copied.offsets.start, ..row })));

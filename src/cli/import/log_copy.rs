@@ -134,8 +134,10 @@ pub(super) fn reader(disk: &Arc<dyn Disk>, dir: &Path, facts: LogFacts<'_>) -> R
 impl LogCopy {
     /// Opens the copy as after a power cut, or with `is_new` creates it.
     pub(super) fn open(
-        (disk, dir): (&Arc<dyn Disk>, &Path),
-        (row, is_new): (&PartitionRow, bool),
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
+        row: &PartitionRow,
+        is_new: bool,
         settings: SegmentSettings,
         wall_ms: i64,
     ) -> Result<Self, StoreError> {
@@ -182,7 +184,7 @@ impl LogCopy {
         for (header, batch) in fetched.0 {
             // Segments roll by the time of their first batch. This one is never the latest of its log.
             let timestamp = if end == 0 { header.max_timestamp.saturating_sub(1).max(-1) } else { -1 };
-            fill(&mut batches, end..header.base_offset, (epoch, timestamp))?;
+            fill(&mut batches, end..header.base_offset, epoch, timestamp)?;
             // Some brokers leave the epoch at -1. No checksum covers it, and in our logs it never falls.
             batches.push(match header.leader_epoch < epoch {
                 true => with_epoch(&batch, header.base_offset, epoch),
@@ -191,7 +193,7 @@ impl LogCopy {
             end = header.next_offset();
             epoch = epoch.max(header.leader_epoch);
         }
-        fill(&mut batches, end..until, (epoch, -1))?;
+        fill(&mut batches, end..until, epoch, -1)?;
         self.log.append(&batches, self.producers.now.wall_ms)?;
         for (header, batch) in batches.iter().filter_map(|batch| Some((Header::read(batch)?, batch))) {
             let aborted = self.producers.batch(&header, header.is_control().then_some(batch));
@@ -212,7 +214,8 @@ impl LogCopy {
 fn fill(
     batches: &mut Vec<Bytes>,
     offsets: std::ops::Range<Offset>,
-    (epoch, timestamp): (i32, i64),
+    epoch: i32,
+    timestamp: i64,
 ) -> Result<(), StoreError> {
     if offsets.end.saturating_sub(offsets.start) > MAX_GAP_OFFSETS {
         return Err(StoreError::Damaged(format!(

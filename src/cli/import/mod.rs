@@ -135,7 +135,7 @@ impl Import {
             }
         };
         let target = Target::open(root, &source_id, clock.now().wall_ms)?;
-        let mut copier = Copier::new(source, target, (&self.selection, config.broker_levels()), clock, limit);
+        let mut copier = Copier::new(source, target, &self.selection, config.broker_levels(), clock, limit);
         copier.pass(Depth::Thorough).await?;
         if !self.follow {
             return last_pass::run(copier, config, self.even_active).await;

@@ -73,7 +73,8 @@ impl<'a> Copier<'a> {
     pub(super) fn new(
         source: Cluster,
         target: Target,
-        (selection, levels): (&'a Selection, BrokerLevels),
+        selection: &'a Selection,
+        levels: BrokerLevels,
         clock: Clock,
         timeout: Option<Duration>,
     ) -> Self {
@@ -174,7 +175,7 @@ impl<'a> Copier<'a> {
             let known = self.target.catalog.topic(name).map(|topic| topic.parts.len());
             if depth == Depth::Thorough || known != Some(partitions) {
                 let (settings, refused) = topics::settings(&mut self.source, name, &self.levels).await?;
-                self.target.put_topic((name, listed.id), partitions, settings)?;
+                self.target.put_topic(name, listed.id, partitions, settings)?;
                 self.refused_configs.insert(name.clone(), refused);
             }
         }
@@ -199,7 +200,7 @@ impl<'a> Copier<'a> {
                 opened => {
                     let copy = opened?;
                     fresh = if copy.end() == 0 { now_ms } else { fresh };
-                    let (copy, stop) = self.extend(copy, (part, offsets, &settings), fresh, &mut writers).await?;
+                    let (copy, stop) = self.extend(copy, part, offsets, &settings, fresh, &mut writers).await?;
                     let offsets = offsets.start..copy.end();
                     let epoch = copy.epoch();
                     let open = copy.open_transactions();
@@ -227,7 +228,9 @@ impl<'a> Copier<'a> {
     async fn extend(
         &mut self,
         mut copy: LogCopy,
-        (part, offsets, settings): (&PartitionName, &Range<Offset>, &LogSettings),
+        part: &PartitionName,
+        offsets: &Range<Offset>,
+        settings: &LogSettings,
         fresh_wall_ms: i64,
         writers: &mut SortedSet<i64>,
     ) -> Result<(LogCopy, Option<Stop>), Failure> {

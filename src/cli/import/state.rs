@@ -198,7 +198,7 @@ impl State {
     }
 
     /// Returns the rows that replace all such rows in `stored`, which an interrupted last pass may have left.
-    pub(super) fn rows(&self, stored: &LoadedRows, (catalog, selection): (&Catalog, &Selection), wall_ms: i64) -> Rows {
+    pub(super) fn rows(&self, stored: &LoadedRows, catalog: &Catalog, selection: &Selection, wall_ms: i64) -> Rows {
         let mut rows = Rows::default();
         keys(stored).for_each(|key| rows.put(key, None));
         for (name, group) in &self.groups {

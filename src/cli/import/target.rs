@@ -126,7 +126,8 @@ impl Target {
     /// Creates the topic, or gives it these settings and at least this many partitions.
     pub(super) fn put_topic(
         &mut self,
-        (name, id): (&str, Option<TopicId>),
+        name: &str,
+        id: Option<TopicId>,
         partitions: usize,
         settings: TopicSettings,
     ) -> Result<(), StoreError> {
@@ -203,7 +204,7 @@ impl Target {
             self.put_row(part, row)?;
         }
         let settings = SegmentSettings::of(log, log.segment_ms.max(LEAST_SEGMENT_MS));
-        Ok(LogCopy::open((&self.disk, &dir), (&row, is_new), settings, wall_ms)?)
+        Ok(LogCopy::open(&self.disk, &dir, &row, is_new, settings, wall_ms)?)
     }
 
     pub(super) fn close_log(&mut self, name: &PartitionName, copy: LogCopy) -> Result<(), StoreError> {

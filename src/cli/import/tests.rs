@@ -59,7 +59,7 @@ fn resume(disk: &MemDisk, row: &mut PartitionRow) -> Result<Vec<Offset>, StoreEr
     let (disk, dir): (Arc<dyn Disk>, _) = (Arc::new(disk.clone()), Path::new("t-0"));
     loop {
         let is_new = !matches!(dir_owner(&*disk, dir)?, DirOwner::Topic(_));
-        let mut copy = LogCopy::open((&disk, dir), (row, is_new), SMALL, 0)?;
+        let mut copy = LogCopy::open(&disk, dir, row, is_new, SMALL, 0)?;
         let rest: Vec<_> = source().into_iter().filter(|batch| base(batch) >= copy.end()).take(7).collect();
         let fetched = Fetched::split(rest.concat().into()).unwrap();
         let until = fetched.end().unwrap_or(END);

@@ -66,7 +66,7 @@ impl<'a> Plan<'a> {
             match part.row {
                 Some(row) if is_begun || !damage.is_empty() => {
                     let state = state_of(&checker, part, row, flags);
-                    let log = plan.log(view, (part, row), state, damage)?;
+                    let log = plan.log(view, part, row, state, damage)?;
                     plan.logs.push(log);
                 }
                 Some(_) | None => plan.other.extend(damage),
@@ -79,7 +79,8 @@ impl<'a> Plan<'a> {
     fn log(
         &self,
         view: &Arc<dyn Disk>,
-        (part, row): (&StoredPartition<'_>, &PartitionRow),
+        part: &StoredPartition<'_>,
+        row: &PartitionRow,
         state: LogState<'a>,
         damage: Vec<Finding>,
     ) -> Result<DamagedLog<'a>, StoreError> {

@@ -116,7 +116,7 @@ impl Chain {
     pub(super) fn check(&mut self, header: &Header) -> Result<usize, StoreError> {
         let left = self.segment.bytes().saturating_sub(self.pos);
         let size = check_shape(header, left).map_err(|flaw| self.flawed(flaw))?;
-        let base_offset = self.gaps.base_offset(&self.segment, (self.pos, self.reached), header, size)?;
+        let base_offset = self.gaps.base_offset(&self.segment, self.pos, self.reached, header, size)?;
         if header.base_offset != base_offset || self.end.is_some_and(|end| header.next_offset() > end) {
             return Err(self.flawed(Flaw::WrongOffset));
         }

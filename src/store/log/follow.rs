@@ -28,7 +28,7 @@ impl Log {
                 Err(Flaw::ShortHeader | Flaw::ShortBatch) => break,
                 Err(flaw) => return Err(segment.damaged(at.pos, &format!("{flaw:?}"))),
             };
-            replay_batch(&segment, &mut window, (at.pos, &header, bytes), visitor)?;
+            replay_batch(&segment, &mut window, at.pos, &header, bytes, visitor)?;
             self.shared.epochs.write().record(header.leader_epoch, header.base_offset);
             index_batch(&segment, &mut at, &header, bytes, &self.settings);
             segment.set_largest(at.stats.largest);

@@ -67,7 +67,8 @@ impl Gaps {
     pub(super) fn base_offset(
         &mut self,
         segment: &Segment,
-        (pos, reached): (u64, Offset),
+        pos: u64,
+        reached: Offset,
         header: &Header,
         size: usize,
     ) -> Result<Offset, StoreError> {

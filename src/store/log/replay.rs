@@ -98,7 +98,7 @@ pub(super) fn visit(
         if header.last_offset() >= from {
             window.verify(pos, &header, size)?;
             epochs.record(header.leader_epoch, header.base_offset);
-            replay_batch(segment, &mut window, (pos, &header, size), visitor)?;
+            replay_batch(segment, &mut window, pos, &header, size, visitor)?;
         }
         pos = pos.saturating_add(as_u64(size));
     }
@@ -108,7 +108,9 @@ pub(super) fn visit(
 pub(super) fn replay_batch(
     segment: &Segment,
     window: &mut Window,
-    (pos, header, size): (u64, &Header, usize),
+    pos: u64,
+    header: &Header,
+    size: usize,
     visitor: &mut dyn Replay,
 ) -> Result<(), StoreError> {
     let control = match header.is_control().then(|| window.view(pos, size)).transpose()? {

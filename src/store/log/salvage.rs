@@ -159,7 +159,7 @@ fn verify(
         let mut verify = |window: &mut Window| {
             let mut expected = at.expected;
             if let Walked::Batch(header, size) = window.walk(at.pos)? {
-                expected.next_offset = gaps.base_offset(segment, (at.pos, expected.next_offset), &header, size)?;
+                expected.next_offset = gaps.base_offset(segment, at.pos, expected.next_offset, &header, size)?;
             }
             verify_batch(window, at.pos, Some(expected))
         };

@@ -321,7 +321,7 @@ impl LogVerifier<'_> {
                 Ok(found) => found,
                 Err(flaw) => {
                     indexes.give_up();
-                    let Some(next) = self.flaw(&mut window, (base, end), pos, flaw)? else { break };
+                    let Some(next) = self.flaw(&mut window, base, end, pos, flaw)? else { break };
                     pos = next;
                     continue;
                 }
@@ -376,7 +376,8 @@ impl LogVerifier<'_> {
     fn flaw(
         &mut self,
         window: &mut Window,
-        (base, end): (Offset, Option<Offset>),
+        base: Offset,
+        end: Option<Offset>,
         pos: u64,
         flaw: Flaw,
     ) -> Result<Option<u64>, StoreError> {

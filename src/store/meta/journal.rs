@@ -86,7 +86,7 @@ impl BesideJournal {
     pub(super) fn fold(&mut self, db: &Connection, disk: &dyn Disk, stored: &mut Checksum) -> Result<(), StoreError> {
         let mut count = self.recent.count();
         while count > 0 {
-            let folded = change_tables(db, (Some(self), count), stored, &mut KnownRows::default(), None);
+            let folded = change_tables(db, Some(self), count, stored, &mut KnownRows::default(), None);
             match folded.map_err(|error| write_error(disk, "fold of the recent commits", &error)) {
                 Ok(()) => count = count.min(self.recent.count()),
                 Err(StoreError::Full(_)) if restart_wal(db, disk)? => {}
@@ -102,7 +102,8 @@ impl BesideJournal {
 /// has changed.
 pub(super) fn change_tables(
     db: &Connection,
-    (beside, count): (Option<&mut BesideJournal>, usize),
+    beside: Option<&mut BesideJournal>,
+    count: usize,
     stored: &mut Checksum,
     known: &mut KnownRows,
     commit: Option<&Change<'_>>,

@@ -168,7 +168,7 @@ impl Meta {
                     }
                     redo::execute(db, statements, checksum, known)
                 };
-                change_tables(db, (beside.as_mut(), folds), &mut self.checksum, &mut self.known, Some(&commit))?;
+                change_tables(db, beside.as_mut(), folds, &mut self.checksum, &mut self.known, Some(&commit))?;
             }
         }
         self.redo = has_redo.then_some(commit);

@@ -58,7 +58,8 @@ impl Coordinator {
         &self,
         to: ReplyTo,
         command: &Arc<Command>,
-        (steps, earlier): (&[Step], &mut EarlierSteps),
+        steps: &[Step],
+        earlier: &mut EarlierSteps,
         now: Now,
     ) -> Option<SealAttempt> {
         let Command::EndTxn { ref id, producer, outcome, protocol, .. } = **command else { return None };

@@ -253,7 +253,7 @@ impl Coordinator {
         turn.at_once.reserve_exact(3 * messages.len());
         let mut earlier = EarlierSteps::default();
         for message in messages {
-            self.accept(message, now, try_seal, &mut turn, (&mut steps, &mut earlier));
+            self.accept(message, now, try_seal, &mut turn, &mut steps, &mut earlier);
         }
         // A request that arrives after shutdown has begun must not be left waiting either.
         if self.stopping && steps.iter().any(|step| matches!(step, Step::Request(..))) {
@@ -343,10 +343,11 @@ impl Coordinator {
         now: Now,
         try_seal: &mut TrySeal<'_>,
         turn: &mut CoordinatorTurn,
-        (steps, earlier): (&mut Vec<Step>, &mut EarlierSteps),
+        steps: &mut Vec<Step>,
+        earlier: &mut EarlierSteps,
     ) {
         match message {
-            CoordinatorMessage::Request(to, command) => match self.early_end(to, &command, (steps, earlier), now) {
+            CoordinatorMessage::Request(to, command) => match self.early_end(to, &command, steps, earlier, now) {
                 Some(end) => steps.extend(self.seal_early(end, now, try_seal, turn)),
                 None => steps.push(Step::Request(to, command)),
             },

@@ -41,7 +41,8 @@ struct Replayed {
 pub(super) fn rebuild(
     location: &LogDir,
     facts: &LogFacts<'_>,
-    (end, gaps_end): (Offset, Offset),
+    end: Offset,
+    gaps_end: Offset,
     damaged: &[PathBuf],
 ) -> Result<Option<RecoveryPoint>, StoreError> {
     let bases: Vec<Offset> = DirListing::of(location, facts)?.bases.into_iter().collect();

@@ -92,7 +92,7 @@ impl Planner<'_> {
         if last < end && (is_named || last < self.plan.gaps_end) {
             let needs = edits.last().map_or(Losses::Refuse, |edit| edit.needs);
             edits.push(Edit { segment: end, bytes: 0..0, with: Vec::new(), needs });
-            self.note((end, 0), end..end, MendKind::InPlace);
+            self.note(end, 0, end..end, MendKind::InPlace);
         }
     }
 
@@ -119,7 +119,7 @@ impl Planner<'_> {
             Tail::MayBeTorn => {
                 let bytes = pos..window.end();
                 self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: Losses::Accept });
-                self.note((segment, pos), offset..offset, MendKind::Truncated);
+                self.note(segment, pos, offset..offset, MendKind::Truncated);
                 self.note_unnamed(offset..Offset::MAX);
             }
         }
@@ -141,7 +141,7 @@ impl Planner<'_> {
             let bytes = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(FRONT_BYTES));
             let with = vec![Part::Bytes(front(&header).to_vec())];
             self.plan.edits.0.push(Edit { segment, bytes, with, needs: Losses::Refuse });
-            self.note((segment, batch.bytes.start), header.base_offset..header.next_offset(), MendKind::InPlace);
+            self.note(segment, batch.bytes.start, header.base_offset..header.next_offset(), MendKind::InPlace);
         }
         self.outcomes.batch(&header, batch.outcome);
         self.plan.end = header.next_offset();
@@ -149,7 +149,7 @@ impl Planner<'_> {
     }
 
     /// Adds to the list for the operator, where neighbors of one kind are joined.
-    fn note(&mut self, (segment, pos): (Offset, u64), offsets: Range<Offset>, kind: MendKind) {
+    fn note(&mut self, segment: Offset, pos: u64, offsets: Range<Offset>, kind: MendKind) {
         match self.plan.mends.last_mut() {
             Some(last) if last.kind == kind && last.offsets.end >= offsets.start => {
                 last.offsets.end = last.offsets.end.max(offsets.end);
@@ -189,7 +189,7 @@ impl Planner<'_> {
             self.take_backup(&hole, is_log_end)?;
             self.plan.end = hole.offsets.end;
         } else if !hole.bytes.is_empty() {
-            self.note((segment, hole.bytes.start), hole.offsets.start..hole.offsets.start, MendKind::InPlace);
+            self.note(segment, hole.bytes.start, hole.offsets.start..hole.offsets.start, MendKind::InPlace);
         }
         let mut mends = self.plan.mends.iter().rev().take_while(|mend| mend.offsets.end > start);
         let needs =
@@ -252,7 +252,7 @@ impl Planner<'_> {
         } else {
             self.outcomes.batch(&header, outcome_of(&batch, &header));
         }
-        self.note((hole.segment, start), offsets, kind);
+        self.note(hole.segment, start, offsets, kind);
         self.push(Part::Bytes(batch));
         hole.bytes.start = bytes.end;
         hole.offsets.start = header.next_offset();
@@ -329,12 +329,12 @@ impl Planner<'_> {
             false => Part::Backup(batch.segment, batch.bytes.clone()),
         });
         self.outcomes.batch(&batch.header, batch.outcome);
-        self.note((hole.segment, hole.bytes.start), reached..batch.header.next_offset(), MendKind::FromBackup);
+        self.note(hole.segment, hole.bytes.start, reached..batch.header.next_offset(), MendKind::FromBackup);
         Ok(batch.header.next_offset())
     }
 
     fn lose(&mut self, hole: &Hole, offsets: Range<Offset>, why: Option<&'static str>) -> Result<(), StoreError> {
-        self.note((hole.segment, hole.bytes.start), offsets.clone(), MendKind::Lost(why));
+        self.note(hole.segment, hole.bytes.start, offsets.clone(), MendKind::Lost(why));
         let data = self.lone_data_batch(hole)?.filter(|_| offsets == hole.offsets);
         if let Some((header, bytes)) = data.as_ref().filter(|(header, _)| self.outcomes.is_next(header)) {
             self.outcomes.emptied(header);

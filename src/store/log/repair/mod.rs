@@ -160,7 +160,8 @@ impl LogPlan {
     /// because it refers to positions in segments. Returns the recovery point that fits the repaired log.
     pub fn apply(
         &self,
-        (disk, dir): (&Arc<dyn Disk>, &Path),
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
         state: &LogState<'_>,
         backup: Option<(&Arc<dyn Disk>, &Path)>,
         damaged: &[PathBuf],
@@ -168,7 +169,7 @@ impl LogPlan {
         let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
         derived::prepare_dir(&location, state.topic)?;
         self.edits.write(&location, backup, Losses::Accept)?;
-        derived::rebuild(&location, &state.facts, (self.end, self.gaps_end), damaged)
+        derived::rebuild(&location, &state.facts, self.end, self.gaps_end, damaged)
     }
 
     /// Puts back only what becomes again byte for byte what it was. Every other file stays valid then.

@@ -48,7 +48,7 @@ fn repaired(log: &Compacted, disk: &MemDisk, backup: Option<&MemDisk>, case: &st
     let case = format!("{case}: {:?}", plan.mends);
     assert!(plan.is_complete(Losses::Accept), "{case}");
     let damaged: Vec<PathBuf> = log.damage(&copy).into_iter().map(|finding| finding.path).collect();
-    let point = plan.apply((&disk, dir), &state, backup, &damaged).unwrap();
+    let point = plan.apply(&disk, dir, &state, backup, &damaged).unwrap();
     let (opened, _, state) = open(&copy, LogFacts { point, ..facts }).unwrap();
     assert_eq!(opened.next_offset(), log.rig.log.next_offset(), "{case}");
     let after = Compacted { rig: Rig { log: opened, state, point, ..Rig::new() }, model: Vec::new(), ..*log };
