@@ -41,6 +41,11 @@ impl StoreError {
         }
     }
 
+    /// Memory can no longer be trusted, so the process restarts from what is stored.
+    pub fn broken_invariant(what: &dyn std::fmt::Display) -> Self {
+        Self::Broken(format!("internal error: {what}"))
+    }
+
     /// Whether this process may store nothing more, and must restart.
     pub fn is_fatal(&self) -> bool {
         matches!(self, Self::Broken(_) | Self::Deposed(_))

@@ -12,6 +12,7 @@ pub mod describe;
 mod expiry;
 mod group_configs;
 pub mod groups;
+pub mod invariants;
 pub mod memory;
 pub mod offsets;
 mod quotas;
@@ -78,6 +79,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Expiry of ids and offsets | `expiry` |
 /// | Startup | [`recover`] |
 /// | Fencing clients after a restore | [`restore`] |
+/// | What no change may do | [`invariants`] |
 /// | Deadlines | `timers` |
 /// | Commit and discard, limits | this file |
 #[derive(Debug, Default)]

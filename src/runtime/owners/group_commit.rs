@@ -391,6 +391,9 @@ impl GroupCommit {
         buffer: &mut Vec<u8>,
         mut deliver: impl FnMut(Vec<Outgoing>),
     ) -> Result<(), StoreError> {
+        if frame.last_entry < self.waiters.position() {
+            return Err(StoreError::broken_invariant(&"a frame of the journal has overtaken another"));
+        }
         if frame.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
             self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }

@@ -415,6 +415,11 @@ impl Coordinator {
         }
     }
 
+    fn store_rows(&mut self) -> Result<u64, StoreError> {
+        self.state.check_changes().map_err(|broken| StoreError::broken_invariant(&broken))?;
+        self.store.commit(self.state.rows())
+    }
+
     /// Runs all steps and stores them in one commit. If the disk is full, each step is tried once more alone, and a
     /// step that still fails is refused and changes nothing.
     fn store_steps(&mut self, steps: &[Step], now: Now) -> Result<SmallVec<[Effects; 1]>, StoreError> {
@@ -423,7 +428,7 @@ impl Coordinator {
             self.state.commit();
             return Ok([effects].into());
         }
-        match self.store.commit(self.state.rows()) {
+        match self.store_rows() {
             Ok(_) => {
                 self.state.commit();
                 self.disk_full = None;
@@ -454,7 +459,7 @@ impl Coordinator {
         let reason = self.disk_full.take();
         for step in steps {
             let mut effects = self.run_all(std::slice::from_ref(step), now);
-            let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store.commit(self.state.rows()) };
+            let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store_rows() };
             match stored {
                 Ok(_) => {
                     self.state.commit();

@@ -11,6 +11,7 @@
 
 mod failed_write;
 
+use super::MemoryState;
 use smallvec::SmallVec;
 
 use oncelog_engine::batch::check::TimestampType;
@@ -115,6 +116,7 @@ impl PartitionOwner {
         let is_wake = |message: &PartitionMessage| matches!(message, PartitionMessage::Load);
         if messages.iter().any(writes) || messages.iter().any(is_wake) && self.is_far_behind() {
             buffer.batches = Vec::with_capacity(messages.len().max(4));
+            self.check_ends()?;
             self.write_point_if_due(&mut turn)?;
         }
         self.expire_producers(now);
@@ -154,6 +156,19 @@ impl PartitionOwner {
             publish_flushed(&self.shared, flush.view, &mut turn.at_once);
         }
         Ok(turn)
+    }
+
+    /// A recovery point must never vouch for a state that the log does not have.
+    fn check_ends(&self) -> Result<(), StoreError> {
+        if self.memory == MemoryState::InSync && self.engine.log_end() != self.log.next_offset() {
+            let part = self.part.0;
+            let memory = self.engine.log_end();
+            let log = self.log.next_offset();
+            return Err(StoreError::broken_invariant(&format!(
+                "partition {part} ends at {memory} in memory, and at {log} in its log"
+            )));
+        }
+        Ok(())
     }
 
     /// Whether a turn with these messages does no more than one small write to the page cache.
