@@ -117,7 +117,9 @@ impl Accepts {
             Self::Advertised => "a name clients can reach, such as broker.example.com:9092 or {hostname}".to_owned(),
             Self::Parsed(syntax) => syntax.expected().to_owned(),
             Self::Directory => "a directory".to_owned(),
-            Self::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
+            Self::Level => {
+                "error, warn, info, debug or trace, or directives like info,oncelog_runtime=debug".to_owned()
+            }
             Self::Endpoint => "an OTLP/HTTP URL, such as http://localhost:4318; https is not supported".to_owned(),
             Self::Ratio => "a number from 0 to 1, such as 0.1".to_owned(),
             Self::Words(words) => format!(

@@ -220,7 +220,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         "",
         &[],
         "log.level is \"inof\" (env ONCELOG_LOG__LEVEL): write error, warn, info, debug or trace, or directives like \
-         info,oncelog::net=debug",
+         info,oncelog_runtime=debug",
     ),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED=0.0.0.0:9092"],

@@ -2,7 +2,7 @@
 
 use oncelog_engine::sort_by_key;
 
-/// The old and the current path of each module that logs and was renamed or moved, sorted by the old one.
+/// The modules that log and were renamed or moved while the program was one crate, sorted by the old path.
 const RENAMED: &[(&str, &str)] = &[
     ("backup", "cli::backup"),
     ("demo", "cli::demo"),
@@ -31,14 +31,70 @@ const RENAMED: &[(&str, &str)] = &[
     ("verify", "cli::verify"),
 ];
 
+/// The last path of each module in that crate, and its target now. A module that was split has several.
+const IN_CRATES: &[(&str, &str)] = &[
+    ("api", "oncelog_broker::api"),
+    ("auth", "oncelog_auth"),
+    ("bucket", "oncelog_backends::bucket"),
+    ("client", "oncelog_client"),
+    ("clock", "oncelog_clock"),
+    ("config", "oncelog_config"),
+    ("engine", "oncelog_engine"),
+    ("http", "oncelog_http"),
+    ("metrics", "oncelog_metrics"),
+    ("net", "oncelog_broker::net"),
+    ("panics", "oncelog_payload::panics"),
+    ("payload", "oncelog_payload"),
+    ("postgres", "oncelog_backends::postgres"),
+    ("runtime", "oncelog_runtime"),
+    ("runtime::backup", "oncelog_runtime::owners::backup"),
+    ("runtime::cluster::uploads", "oncelog_runtime::scheduler::uploads"),
+    ("runtime::codec_pool", "oncelog_runtime::reading::codec_pool"),
+    ("runtime::compaction", "oncelog_runtime::background::compaction"),
+    ("runtime::courier", "oncelog_runtime::dead_letters"),
+    ("runtime::damage", "oncelog_runtime::owners::damage"),
+    ("runtime::denials", "oncelog_runtime::reading::denials"),
+    ("runtime::disk_space", "oncelog_runtime::background::disk_space"),
+    ("runtime::disk_use", "oncelog_runtime::broker::disk_use"),
+    ("runtime::faults", "oncelog_runtime::owners::faults"),
+    ("runtime::fencing", "oncelog_runtime::events::fencing"),
+    ("runtime::log_ends", "oncelog_runtime::broker::log_ends"),
+    ("runtime::log_reads", "oncelog_runtime::reading::log_reads"),
+    ("runtime::partition", "oncelog_runtime::owners::partition"),
+    ("runtime::partitions", "oncelog_runtime::scheduler::partitions"),
+    ("runtime::quotas", "oncelog_runtime::reading::throttling"),
+    ("runtime::restored", "oncelog_runtime::recovery::restored"),
+    ("runtime::retention", "oncelog_runtime::background::retention"),
+    ("runtime::rounds", "oncelog_runtime::scheduler::rounds"),
+    ("runtime::scrubber", "oncelog_runtime::background::scrubber"),
+    ("runtime::sleeper", "oncelog_runtime::waiting::sleeper"),
+    ("runtime::warnings", "oncelog_runtime::events::warnings"),
+    ("server", "oncelog_server"),
+    ("server::following", "oncelog_server::following"),
+    ("server::following", "oncelog_server::take_over"),
+    ("server::startup", "oncelog_server::recovery"),
+    ("server::startup", "oncelog_server::startup"),
+    ("store", "oncelog_store"),
+    ("store::cluster", "oncelog_cluster"),
+    ("telemetry", "oncelog_broker::telemetry"),
+    ("wire", "oncelog_wire"),
+];
+
 /// Adds a directive for each module that one of `directives` covered under its old path.
 pub(super) fn with_current_names(directives: &str) -> String {
+    let in_one_crate =
+        with_added(directives, &|target| renamed(target).iter().map(|name| format!("oncelog::{name}")).collect());
+    with_added(&in_one_crate, &in_crates)
+}
+
+/// `targets_of` gets what follows `oncelog::` in a directive.
+fn with_added(directives: &str, targets_of: &dyn Fn(&str) -> Vec<String>) -> String {
     let mut added = Vec::new();
     for directive in directives.split(',') {
         let target = directive.split(['=', '[']).next().and_then(|target| target.trim().strip_prefix("oncelog::"));
         let Some(target) = target else { continue };
-        for current in current_names(target) {
-            added.push((target.len(), directive.replacen(&format!("::{target}"), &format!("::{current}"), 1)));
+        for current in targets_of(target) {
+            added.push((target.len(), directive.replacen(&format!("oncelog::{target}"), &current, 1)));
         }
     }
     // Of two directives for one target the later counts. That must be the one that was more specific, or a written one.
@@ -48,7 +104,7 @@ pub(super) fn with_current_names(directives: &str) -> String {
 
 /// Returns where `target` is now, and the modules that have left it for another layer. One that moved within its layer
 /// was merged with other modules, which `target` never covered.
-fn current_names(target: &str) -> Vec<String> {
+fn renamed(target: &str) -> Vec<String> {
     let moved = RENAMED.iter().filter(|(old, _)| is_within(target, old)).max_by_key(|(old, _)| old.len());
     let layer = target.split_once("::").map_or(target, |(layer, _)| layer);
     let inside = RENAMED.iter().filter(|(old, new)| is_within(old, target) && !is_within(new, layer));
@@ -60,6 +116,20 @@ fn current_names(target: &str) -> Vec<String> {
         }
     }
     names
+}
+
+/// Returns the targets of `path` and of the modules that were inside it.
+fn in_crates(path: &str) -> Vec<String> {
+    let around = || IN_CRATES.iter().filter(|(old, _)| is_within(path, old));
+    let nearest = around().map(|(old, _)| old.len()).max();
+    let moved = around().filter(|(old, _)| Some(old.len()) == nearest);
+    let mut targets: Vec<String> = moved.map(|(old, new)| path.replacen(old, new, 1)).collect();
+    for (_, new) in IN_CRATES.iter().filter(|(old, _)| is_within(old, path)) {
+        if !targets.iter().any(|outer| is_within(new, outer)) {
+            targets.push((*new).to_owned());
+        }
+    }
+    targets
 }
 
 fn is_within(path: &str, module: &str) -> bool {
@@ -77,41 +147,53 @@ mod tests {
 
     #[test]
     fn only_whole_old_names_are_translated() {
-        let written = "warn,oncelog::net=off,oncelog::net::endless,net::end";
+        let written = "warn,oncelog::network=off,oncelog::audit,net::end";
         assert_eq!(with_current_names(written), written);
+        assert!(!with_current_names("oncelog::net::endless").contains("close"));
     }
 
     #[test]
     fn a_directive_covers_what_it_covered_before() {
         for (written, module, is_logged) in [
-            ("warn,oncelog::net::end=debug", "net::close", true),
-            ("oncelog::runtime::start", "runtime::recovery", true),
-            ("warn,oncelog::runtime::reading=debug", "runtime::log_reads", true),
-            ("debug,oncelog::runtime::partition=off", "runtime::warnings", true),
-            ("warn,oncelog::backup=debug", "cli::backup::lease", true),
-            ("warn,oncelog::server::ops=debug", "http::admin::gauges", true),
-            ("warn,oncelog::server::ops=debug", "http::console::live", true),
-            ("warn,oncelog::server::ops=debug", "http::connections", false),
-            ("debug,oncelog::server::ops::lags=off", "http::admin::lags", false),
-            ("debug,oncelog::server::ops::lags=off", "http::admin::gauges", true),
-            ("warn,oncelog::server::ops::console::live=debug", "http::console::live", true),
-            ("debug,oncelog::server::ops::late=off", "http::admin::watchdog", false),
-            ("warn,oncelog::server=debug", "http::admin::backup", true),
-            ("warn,oncelog::server=debug", "server::startup", true),
-            ("oncelog::server::ops=off,oncelog::server=debug", "http::admin::watchdog", false),
-            ("oncelog::server::ops::watchdog=debug,oncelog::server=off", "http::admin::watchdog", true),
-            ("oncelog::http::admin=debug,oncelog::server=off", "http::admin::watchdog", true),
+            ("warn,oncelog::net::end=debug", "oncelog_broker::net::close", true),
+            ("oncelog::runtime::start", "oncelog_runtime::recovery", true),
+            ("warn,oncelog::runtime::reading=debug", "oncelog_runtime::reading::log_reads", true),
+            ("debug,oncelog::runtime::partition=off", "oncelog_runtime::events::warnings", true),
+            ("warn,oncelog=debug", "oncelog_store::log", true),
+            ("warn,oncelog::store=debug", "oncelog_cluster::follower", true),
+            ("debug,oncelog::store::cluster=off", "oncelog_store::log", true),
+            ("debug,oncelog::postgres=off", "oncelog_backends::postgres::connect", false),
+            ("debug,oncelog::postgres=off", "oncelog_backends::bucket", true),
+            ("warn,oncelog::server::assemble=debug", "oncelog_server::recovery", true),
+            ("warn,oncelog::runtime::cluster=debug", "oncelog_runtime::scheduler::uploads", true),
+            ("warn,oncelog::runtime::coordinator=debug", "oncelog_runtime::owners::coordinator::end_txn", true),
+            ("warn,oncelog::runtime::coordinator=debug", "oncelog_runtime::owners::partition", false),
+            ("warn,oncelog::backup=debug", "oncelog::cli::backup::lease", true),
+            ("warn,oncelog::server::ops=debug", "oncelog_http::admin::gauges", true),
+            ("warn,oncelog::server::ops=debug", "oncelog_http::console::live", true),
+            ("warn,oncelog::server::ops=debug", "oncelog_http::connections", false),
+            ("debug,oncelog::server::ops::lags=off", "oncelog_http::admin::lags", false),
+            ("debug,oncelog::server::ops::lags=off", "oncelog_http::admin::gauges", true),
+            ("warn,oncelog::server::ops::console::live=debug", "oncelog_http::console::live", true),
+            ("debug,oncelog::server::ops::late=off", "oncelog_http::admin::watchdog", false),
+            ("warn,oncelog::server=debug", "oncelog_http::admin::backup", true),
+            ("warn,oncelog::server=debug", "oncelog_server::startup", true),
+            ("oncelog::server::ops=off,oncelog::server=debug", "oncelog_http::admin::watchdog", false),
+            ("oncelog::server::ops::watchdog=debug,oncelog::server=off", "oncelog_http::admin::watchdog", true),
+            ("oncelog::http::admin=debug,oncelog::server=off", "oncelog_http::admin::watchdog", true),
         ] {
             let filter: Targets = with_current_names(written).parse().unwrap();
-            assert_eq!(filter.would_enable(&format!("oncelog::{module}"), &Level::DEBUG), is_logged, "{written}");
+            assert_eq!(filter.would_enable(module, &Level::DEBUG), is_logged, "{written}");
         }
     }
 
     #[test]
     fn every_current_path_is_a_module() {
-        for (_, new) in RENAMED {
-            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(new.replace("::", "/"));
-            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{new}");
+        let renamed = RENAMED.iter().filter(|(_, new)| !new.starts_with("cli")).flat_map(|(_, new)| in_crates(new));
+        for target in renamed.chain(IN_CRATES.iter().map(|(_, new)| (*new).to_owned())) {
+            let below_src = target.trim_start_matches("oncelog_").replace("::", "/");
+            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(below_src);
+            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{target}");
         }
     }
 }
