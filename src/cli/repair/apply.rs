@@ -40,16 +40,15 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect())?;
     let mut rows = Rows::default();
     for log in &plan.logs {
-        let files = (disk, log.dir.as_path());
         let backup = plan.backup.zip(log.backup_dir.as_deref());
         if log.plan.is_complete(plan.losses) {
             let damaged: Vec<PathBuf> = log.damage.iter().map(|finding| finding.path.clone()).collect();
-            let point = log.plan.apply(files, &log.state, backup, &damaged)?;
+            let point = log.plan.apply(disk, &log.dir, &log.state, backup, &damaged)?;
             if point != log.row.point {
                 rows.put(RowKey::Part(log.id), Some(RowValue::Part(PartitionRow { point, ..log.row })));
             }
         } else if log.plan.has_lossless_part() {
-            log.plan.apply_lossless(files, &log.state, backup)?;
+            log.plan.apply_lossless(disk, &log.dir, &log.state, backup)?;
         }
     }
     store.finish(&rows)?;

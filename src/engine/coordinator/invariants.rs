@@ -44,7 +44,8 @@ impl CoordinatorState {
 mod tests {
     use super::*;
     use crate::coordinator::rows::IdCounters;
-    use crate::txn::{PendingMarkers, Txn, TxnState};
+    use crate::txn::end::PendingMarkers;
+    use crate::txn::{Txn, TxnState};
     use crate::{Outcome, Producer, SortedMap};
 
     fn put(state: &mut CoordinatorState, outcome: Outcome, epoch: i16, next_part: i64) {

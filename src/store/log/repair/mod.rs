@@ -175,7 +175,8 @@ impl LogPlan {
     /// Puts back only what becomes again byte for byte what it was. Every other file stays valid then.
     pub fn apply_lossless(
         &self,
-        (disk, dir): (&Arc<dyn Disk>, &Path),
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
         state: &LogState<'_>,
         backup: Option<(&Arc<dyn Disk>, &Path)>,
     ) -> Result<(), StoreError> {
