@@ -13,7 +13,7 @@ use super::{AuthError, random, same_secret};
 
 /// Kafka's default number of PBKDF2 iterations.
 pub const DEFAULT_ITERATIONS: u32 = 4096;
-pub const SALT_BYTES: usize = 26;
+pub(crate) const SALT_BYTES: usize = 26;
 /// The maximum size of a message. The first two messages are kept until the proof arrives.
 const MESSAGE_BYTES: usize = 4096;
 

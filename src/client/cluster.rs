@@ -110,7 +110,7 @@ impl Cluster {
     }
 
     /// Sends a request until `code` returns 0 for the response. Only retriable codes are retried, up to the timeout.
-    pub async fn call_with_retry<R: Request>(
+    pub(crate) async fn call_with_retry<R: Request>(
         &mut self,
         recipient: &Recipient,
         versions: RangeInclusive<i16>,

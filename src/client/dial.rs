@@ -32,7 +32,7 @@ pub async fn connect(address: SocketAddr, within: Duration) -> io::Result<TcpStr
 }
 
 /// Tries the addresses of a name in order, and returns the first connection that succeeds.
-pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, TcpStream), ClientError> {
+pub(crate) async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, TcpStream), ClientError> {
     let unreachable = |why: String| ClientError::Unreachable(format!("{at}: {why}"));
     let addresses = resolve(at, within).await.map_err(|error| unreachable(explain_resolve_error(&error)))?;
     let mut last = String::new();
@@ -45,7 +45,7 @@ pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, 
     Err(unreachable(last))
 }
 
-pub fn explain_resolve_error(error: &io::Error) -> String {
+pub(crate) fn explain_resolve_error(error: &io::Error) -> String {
     let late = error.kind() == io::ErrorKind::TimedOut;
     if late { "the name is not resolved in time" } else { "the name cannot be resolved here" }.to_owned()
 }

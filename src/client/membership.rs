@@ -43,7 +43,7 @@ pub struct Membership {
 }
 
 impl Membership {
-    pub fn generation_and_id(&self) -> (i32, &str) {
+    pub(crate) fn generation_and_id(&self) -> (i32, &str) {
         (self.generation, self.id.as_str())
     }
 }

@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a string of Kafka's protocol, whose length is an i16. It must not be null.
-    pub fn short_text(&mut self) -> Option<&'a str> {
+    pub(crate) fn short_text(&mut self) -> Option<&'a str> {
         let length = usize::try_from(self.i16()?).ok()?;
         std::str::from_utf8(self.take(length)?).ok()
     }

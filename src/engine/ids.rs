@@ -55,7 +55,7 @@ pub struct Now {
 impl Now {
     /// Returns the age of an event that may predate this process. `wall_ms` is when it happened, and `known_mono_ms` is
     /// when this process learned of it. The latter gives a lower bound if the wall clock was set back.
-    pub fn ms_since(self, wall_ms: i64, known_mono_ms: i64) -> i64 {
+    pub(crate) fn ms_since(self, wall_ms: i64, known_mono_ms: i64) -> i64 {
         let wall = self.wall_ms.saturating_sub(wall_ms);
         let known = self.mono_ms.saturating_sub(known_mono_ms);
         wall.max(known).max(0)

@@ -30,10 +30,10 @@ impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
     }
 }
 
-pub type OnChange<'a, K, V> = dyn FnMut(K, Option<V>, Option<&V>) + 'a;
+pub(crate) type OnChange<'a, K, V> = dyn FnMut(K, Option<V>, Option<&V>) + 'a;
 
 #[derive(Debug)]
-pub struct RowChange<K, V> {
+pub(crate) struct RowChange<K, V> {
     pub key: K,
     /// The committed row before this turn.
     pub before: Option<V>,
@@ -54,7 +54,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Returns the row for a change that is never stored, and that `discard` therefore need not undo.
-    pub fn get_mut_unstored(&mut self, key: &K) -> Option<&mut V> {
+    pub(crate) fn get_mut_unstored(&mut self, key: &K) -> Option<&mut V> {
         match if self.uncommitted.is_empty() { None } else { self.uncommitted.get_mut(key) } {
             Some(row) => row.as_mut(),
             None => self.base.get_mut(key),
@@ -62,7 +62,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Removes a row that is never stored. `discard` does not bring it back.
-    pub fn remove_unstored(&mut self, key: &K) {
+    pub(crate) fn remove_unstored(&mut self, key: &K) {
         if self.has_changes() {
             self.uncommitted.remove(key);
         }
@@ -102,12 +102,12 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Iterates in order over the keys as of the last commit, starting at `from`.
-    pub fn committed_keys(&self, from: K) -> impl Iterator<Item = &K> {
+    pub(crate) fn committed_keys(&self, from: K) -> impl Iterator<Item = &K> {
         self.base.range(from..).map(|(key, _)| key)
     }
 
     /// Iterates over the keys of the rows that this turn has put.
-    pub fn uncommitted_keys(&self) -> impl Iterator<Item = &K> {
+    pub(crate) fn uncommitted_keys(&self) -> impl Iterator<Item = &K> {
         self.uncommitted.iter().filter(|(_, row)| row.is_some()).map(|(key, _)| key)
     }
 
@@ -117,7 +117,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// Whether there are at least `count` rows, including uncommitted changes.
-    pub fn has_at_least(&self, count: usize) -> bool {
+    pub(crate) fn has_at_least(&self, count: usize) -> bool {
         if self.base.len().saturating_add(self.uncommitted.len()) < count {
             return false;
         }
@@ -130,7 +130,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         self.base.is_empty()
     }
 
-    pub fn has_changes(&self) -> bool {
+    pub(crate) fn has_changes(&self) -> bool {
         !self.uncommitted.is_empty()
     }
 
@@ -142,7 +142,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
 
     /// Like [`commit`](Self::commit), and passes each changed row's key, old value and new value to `changed`.
     #[inline]
-    pub fn commit_with(&mut self, changed: &mut OnChange<'_, K, V>) {
+    pub(crate) fn commit_with(&mut self, changed: &mut OnChange<'_, K, V>) {
         if self.has_changes() {
             self.merge(changed);
         }
@@ -150,7 +150,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
 
     /// Like [`commit`](Self::commit), and returns the changes.
     #[inline]
-    pub fn commit_changes(&mut self) -> Vec<RowChange<K, V>> {
+    pub(crate) fn commit_changes(&mut self) -> Vec<RowChange<K, V>> {
         let mut changes = Vec::new();
         self.commit_with(&mut |key, before, after| changes.push(RowChange { key, before, exists: after.is_some() }));
         changes

@@ -32,7 +32,7 @@ pub mod fields;
 pub mod group;
 pub mod ids;
 pub mod known_bugs;
-pub mod layered;
+mod layered;
 pub mod log;
 pub mod partition;
 pub mod quota;

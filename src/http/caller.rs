@@ -47,7 +47,7 @@ impl Caller {
     }
 
     /// The principal in whose name the broker acts for the caller.
-    pub fn acting_as(&self) -> Principal {
+    pub(crate) fn acting_as(&self) -> Principal {
         self.principal().cloned().unwrap_or_else(Principal::operator)
     }
 
@@ -85,24 +85,24 @@ impl Caller {
         self.permissions.allows(operation, kind, name)
     }
 
-    pub fn may_on_cluster(&self, operation: Operation) -> bool {
+    pub(crate) fn may_on_cluster(&self, operation: Operation) -> bool {
         self.may(operation, ResourceType::Cluster, CLUSTER)
     }
 
     /// The right of WriteTxnMarkers (T-909), with which any transaction can be aborted.
-    pub fn may_write_markers(&self) -> bool {
+    pub(crate) fn may_write_markers(&self) -> bool {
         self.may_on_cluster(Operation::Alter) || self.may_on_cluster(Operation::ClusterAction)
     }
 
-    pub fn sees_topic(&self, name: &str) -> bool {
+    pub(crate) fn sees_topic(&self, name: &str) -> bool {
         self.may(Operation::Describe, ResourceType::Topic, name)
     }
 
-    pub fn sees_group(&self, id: &str) -> bool {
+    pub(crate) fn sees_group(&self, id: &str) -> bool {
         self.may(Operation::Describe, ResourceType::Group, id)
     }
 
-    pub fn sees_transaction(&self, id: &str) -> bool {
+    pub(crate) fn sees_transaction(&self, id: &str) -> bool {
         self.may(Operation::Describe, ResourceType::TransactionalId, id)
     }
 
@@ -115,11 +115,11 @@ impl Caller {
         Err(ApiError::forbidden(format!("You need the right {operation} on the {}{name}.", resource_words(kind))))
     }
 
-    pub fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
+    pub(crate) fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
         self.needs(operation, ResourceType::Cluster, CLUSTER)
     }
 
-    pub fn needs_on_topic(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
+    pub(crate) fn needs_on_topic(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
         self.needs(operation, ResourceType::Topic, name)
     }
 
@@ -133,7 +133,7 @@ impl Caller {
     }
 
     /// Removes the partitions and groups that the caller may not describe (T-917).
-    pub fn redact(&self, transaction: &mut Transaction) {
+    pub(crate) fn redact(&self, transaction: &mut Transaction) {
         transaction.partitions.retain(|partition| self.sees_topic(&partition.topic));
         transaction.groups.retain(|group| self.sees_group(group));
     }
@@ -141,7 +141,7 @@ impl Caller {
 
 impl Holder {
     /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
-    pub fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
+    pub(crate) fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
         let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
         let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
         if self.transactional_id.as_deref().map_or(reads, describes) {

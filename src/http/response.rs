@@ -27,7 +27,7 @@ impl ApiError {
         Self::new(StatusCode::BAD_REQUEST, sentence)
     }
 
-    pub fn unauthorized(sentence: impl Into<String>) -> Self {
+    pub(crate) fn unauthorized(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::UNAUTHORIZED, sentence)
     }
 

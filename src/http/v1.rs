@@ -8,7 +8,7 @@ use oncelog_engine::coordinator::describe::KafkaTxnState;
 use super::query::Parameter;
 
 pub(super) const DEFAULT_LIMIT: usize = 1_000;
-pub const MAX_LIMIT: usize = 10_000;
+pub(crate) const MAX_LIMIT: usize = 10_000;
 
 /// The first items of a list, and the length of the whole list.
 #[derive(Debug, Serialize, Deserialize)]
@@ -204,7 +204,7 @@ pub enum OpsError {
     Unavailable(String),
 }
 
-pub const SHUTTING_DOWN: &str = "the broker is about to stop";
+pub(crate) const SHUTTING_DOWN: &str = "the broker is about to stop";
 
 /// The body of an error response.
 #[derive(Debug, Serialize, Deserialize)]

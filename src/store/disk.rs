@@ -231,7 +231,7 @@ impl SyncAll {
 }
 
 /// Returns the size of a file, or `None` if it does not exist.
-pub fn size_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<u64>> {
+pub(crate) fn size_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<u64>> {
     match disk.size(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         size => size.map(Some),

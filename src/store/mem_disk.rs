@@ -43,7 +43,7 @@ pub use power::Power;
 use tree::{Node, Tree};
 
 /// The unit of an atomic write.
-pub const SECTOR_BYTES: usize = 512;
+pub(crate) const SECTOR_BYTES: usize = 512;
 
 /// What a power cut does to unflushed data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,19 +11,19 @@ use crate::journal::{is_journal_file, is_kept_file};
 pub const META: &str = "meta.db";
 pub const META_WAL: &str = "meta.db-wal";
 /// `meta.db` while the first startup builds it.
-pub const NEW_META: &str = "meta.db.tmp";
+pub(crate) const NEW_META: &str = "meta.db.tmp";
 pub const LOCK: &str = ".lock";
 /// Holds the incarnation that shut down cleanly.
 pub const STOPPED: &str = "stopped";
 /// Tells a kill from a power cut.
 pub const THIS_BOOT: &str = "this-boot";
-pub const RESERVE: &str = "reserve.bin";
+pub(crate) const RESERVE: &str = "reserve.bin";
 /// A temporary file that tests for free space.
 pub const PROBE: &str = "room.tmp";
 /// The folder of the chunks within [`CACHE`].
 pub const CHUNKS: &str = "chunks";
 /// Holds the position of the scrub.
-pub const SCRUB_FILE: &str = "scrub-checkpoint";
+pub(crate) const SCRUB_FILE: &str = "scrub-checkpoint";
 /// The folder of [`DAMAGE_FILE`]. It is in no backup.
 pub const DAMAGE_DIR: &str = "damage";
 /// Lists the reads that have found damage.
@@ -53,11 +53,11 @@ pub const COUNTS_FILE: &str = "txnindex-checkpoint";
 pub const PROGRESS_FILE: &str = "compaction-checkpoint";
 
 pub const PROVEN_END_SUFFIX: &str = ".reached";
-pub const TORN_SUFFIX: &str = ".torn";
+pub(crate) const TORN_SUFFIX: &str = ".torn";
 /// Ends the name of the bytes that `oncelog repair` took out of a segment.
-pub const REMOVED_SUFFIX: &str = ".removed";
-pub const CLEANED_SUFFIX: &str = ".cleaned";
-pub const SWAP_SUFFIX: &str = ".swap";
+pub(crate) const REMOVED_SUFFIX: &str = ".removed";
+pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
+pub(crate) const SWAP_SUFFIX: &str = ".swap";
 
 /// What `oncelog backup` does with a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

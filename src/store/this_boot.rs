@@ -130,7 +130,7 @@ impl ThisBoot {
     }
 
     /// Records how many commits have been written to `meta.db`.
-    pub fn record_commits(&self, commits: u64) -> Result<(), StoreError> {
+    pub(crate) fn record_commits(&self, commits: u64) -> Result<(), StoreError> {
         let Some(open) = &self.0 else { return Ok(()) };
         unless_full(open.file.write_at(&[IoSlice::new(&encode(open.seed, commits.cast_signed()))], COMMITS_AT))
     }

@@ -218,7 +218,7 @@ impl Api {
 
     /// Whether this version supports PRODUCER_FENCED (KIP-588). Older versions, and all versions of Produce and
     /// TxnOffsetCommit, get INVALID_PRODUCER_EPOCH instead (T-116, T-243, T-251, T-361).
-    pub const fn knows_producer_fenced(self, version: i16) -> bool {
+    pub(crate) const fn knows_producer_fenced(self, version: i16) -> bool {
         matches!(
             (self, version),
             (Self::InitProducerId, 4..) | (Self::AddPartitionsToTxn | Self::AddOffsetsToTxn | Self::EndTxn, 2..)

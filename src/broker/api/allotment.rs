@@ -16,14 +16,14 @@ use super::large_responses::REPORTS;
 const SMALL_BYTES: usize = 16 << 10;
 
 /// Whether requests of this API get an [`Allotment`].
-pub fn is_allotted(api: Api) -> bool {
+pub(crate) fn is_allotted(api: Api) -> bool {
     [Api::Fetch, Api::ShareFetch, Api::JoinGroup, Api::SyncGroup, Api::Metadata, Api::OffsetFetch].contains(&api)
         || REPORTS.contains(&api)
 }
 
 /// What a request waits for. Each cause has its own pool, because long polls can fill theirs for good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wait {
+pub(crate) enum Wait {
     Records,
     Memory,
 }
@@ -89,7 +89,7 @@ impl Allotment {
     }
 
     /// Returns false, and keeps what it holds, if the pool has no room for the request.
-    pub fn begin_waiting(&self, wait: Wait) -> bool {
+    pub(crate) fn begin_waiting(&self, wait: Wait) -> bool {
         let mut held = self.held.lock();
         let has_room = match &*held {
             Held::Working { .. } => false,

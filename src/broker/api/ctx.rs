@@ -108,13 +108,13 @@ impl Call {
         }
     }
 
-    pub fn trace_end(&self, handled: &Handled) {
+    pub(crate) fn trace_end(&self, handled: &Handled) {
         if let Some(trace) = &self.trace {
             trace.responded(handled);
         }
     }
 
-    pub fn trace_partitions<'p>(&self, partitions: impl Iterator<Item = (&'p str, i32)>) {
+    pub(crate) fn trace_partitions<'p>(&self, partitions: impl Iterator<Item = (&'p str, i32)>) {
         if self.trace.is_some() {
             partitions.for_each(|(topic, index)| self.trace(TraceFact::Partition { topic, index }));
         }
@@ -239,7 +239,7 @@ pub(super) fn unencodable(error: &dyn Display) -> Close {
 
 impl Ctx {
     /// Returns the host and port to advertise to a client of this listener.
-    pub fn address_for(&self, listener: &ListenerName) -> (&str, u16) {
+    pub(crate) fn address_for(&self, listener: &ListenerName) -> (&str, u16) {
         let entry = self.advertised.iter().find(|(name, ..)| name == listener).or(self.advertised.first());
         entry.map_or(("localhost", 9092), |(_, host, port)| (host, *port))
     }

@@ -7,7 +7,7 @@
 mod acls;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
-pub mod allotment;
+pub(crate) mod allotment;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -61,7 +61,7 @@ pub mod presence;
 mod produce;
 mod refused;
 mod rights;
-pub mod routing;
+pub(crate) mod routing;
 mod sasl;
 mod scram_credentials;
 pub mod service;

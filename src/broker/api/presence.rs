@@ -41,7 +41,7 @@ impl Presence {
     }
 
     /// Awaits `step`, and then [looks](Self::look) if that was a wait.
-    pub async fn look_after<T>(&self, step: impl Future<Output = T>) -> T {
+    pub(crate) async fn look_after<T>(&self, step: impl Future<Output = T>) -> T {
         let (done, has_waited) = noting_wait(step).await;
         if has_waited {
             self.look();
@@ -49,7 +49,7 @@ impl Presence {
         done
     }
 
-    pub fn set_gone(&self) {
+    pub(crate) fn set_gone(&self) {
         self.is_gone.store(true, Ordering::Relaxed);
     }
 
@@ -59,12 +59,12 @@ impl Presence {
     }
 
     /// Records the broker's count of aborts when bytes arrive on a connection that had none unread.
-    pub fn set_aborts_before(&self, count: u64) {
+    pub(crate) fn set_aborts_before(&self, count: u64) {
         self.aborts_before.store(count, Ordering::Relaxed);
     }
 
     /// The number of aborts that are known to be older than the request that was read last.
-    pub fn aborts_before(&self) -> u64 {
+    pub(crate) fn aborts_before(&self) -> u64 {
         self.aborts_before.load(Ordering::Relaxed)
     }
 }

@@ -17,7 +17,7 @@ use super::service::Handled;
 use super::{api_versions, sasl};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Route {
+pub(crate) enum Route {
     /// The follower answers, as it does SASL on a listener that has it.
     Local,
     /// Clients ask every broker and add the answers up, so the follower's is empty.
@@ -32,7 +32,7 @@ pub enum Route {
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
-pub const fn route(api: Api) -> Route {
+pub(crate) const fn route(api: Api) -> Route {
     match api {
         Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => Route::Local,
         Api::ListGroups | Api::ListTransactions => Route::Empty,
@@ -103,14 +103,19 @@ pub const fn route(api: Api) -> Route {
 }
 
 /// Whether the leader may have sent this Fetch to a follower. Any other client has taken the follower for the leader.
-pub fn is_for_follower(call: &Call, config: &Config) -> bool {
+pub(crate) fn is_for_follower(call: &Call, config: &Config) -> bool {
     let has_rack = || call.decode::<FetchRequest>().is_ok_and(|request| !request.rack_id.is_empty());
     call.api == Api::Fetch && call.version >= REPLICA_VERSION && (config.cluster.reads == Reads::Spread || has_rack())
 }
 
 /// Returns the follower's own answer, or `None` if the leader must answer. That includes a request without any entry that
 /// could carry an error. `leaders_version` is the leader's `transactions.version`, if it is known.
-pub fn answer(call: &Call, config: &Config, rules: &ClientRules, leaders_version: Option<i16>) -> Option<Handled> {
+pub(crate) fn answer(
+    call: &Call,
+    config: &Config,
+    rules: &ClientRules,
+    leaders_version: Option<i16>,
+) -> Option<Handled> {
     let code_of = |refusal| call.code(refusal);
     let answered = match (route(call.api), call.api) {
         (Route::Local, Api::ApiVersions) => {
@@ -131,13 +136,13 @@ pub fn answer(call: &Call, config: &Config, rules: &ClientRules, leaders_version
 
 /// Returns what a request gets instead of a closed connection when no leader answers it. FindCoordinator needs such an
 /// answer, because aiokafka gives up for good if that request's connection closes.
-pub fn answer_without_leader(call: &Call) -> Option<Handled> {
+pub(crate) fn answer_without_leader(call: &Call) -> Option<Handled> {
     let has_answer = call.api == Api::FindCoordinator || route(call.api) == Route::Empty;
     has_answer.then(|| refuse(call, Refusal::CoordinatorNotAvailable))?
 }
 
 /// Answers a request that has one error code for the whole.
-pub fn refuse(call: &Call, refusal: Refusal) -> Option<Handled> {
+pub(crate) fn refuse(call: &Call, refusal: Refusal) -> Option<Handled> {
     refused_without_broker(call, call.code(refusal)).unwrap_or_else(|close| Some(close.into()))
 }
 

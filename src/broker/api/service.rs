@@ -50,7 +50,7 @@ pub struct Peer {
 }
 
 /// A connection remembers a client id or transactional id of up to this length.
-pub const MAX_REMEMBERED_ID_BYTES: usize = 256;
+pub(crate) const MAX_REMEMBERED_ID_BYTES: usize = 256;
 
 /// What the requests of one connection leave behind for later ones.
 #[derive(Debug, Default)]
@@ -106,10 +106,10 @@ pub enum Handled {
 }
 
 /// See [`Handled::Short`].
-pub const SHORT_RESPONSE_BYTES: usize = 512;
+pub(crate) const SHORT_RESPONSE_BYTES: usize = 512;
 
 impl Handled {
-    pub fn of_body(body: Vec<u8>) -> Self {
+    pub(crate) fn of_body(body: Vec<u8>) -> Self {
         if body.len() <= SHORT_RESPONSE_BYTES { Self::Short(body) } else { Self::Response(vec![body.into()]) }
     }
 

@@ -20,7 +20,7 @@ const ZSTD: i16 = 4;
 const NO_TIMESTAMP: i64 = -1;
 
 /// The maximum number of bad records that a rejection lists, which keeps the response small.
-pub const MAX_BAD_RECORDS: usize = 1000;
+pub(crate) const MAX_BAD_RECORDS: usize = 1000;
 
 /// The maximum number of bad records that the error message quotes (T-340a).
 const MAX_QUOTED: usize = 3;

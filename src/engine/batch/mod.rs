@@ -127,7 +127,7 @@ impl Header {
     }
 
     /// The timestamp of a record with this delta; in a batch of LogAppendTime, the batch's own (T-345).
-    pub fn record_timestamp(&self, delta: i64) -> i64 {
+    pub(crate) fn record_timestamp(&self, delta: i64) -> i64 {
         if self.is_log_append_time() { self.max_timestamp } else { self.base_timestamp.wrapping_add(delta) }
     }
 
@@ -166,7 +166,7 @@ pub fn patch(bytes: &mut [u8], base_offset: Offset, leader_epoch: i32) {
 /// Applies LogAppendTime (T-345): sets attribute bit 3 and the maximum timestamp, and recomputes the checksum. Record
 /// deltas are unchanged, because consumers then use the maximum timestamp for every record. `head` is the header and
 /// `rest` is the remainder of the batch.
-pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
+pub(crate) fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
     let Some(attributes) = field(head, 21).map(i16::from_be_bytes) else {
         return;
     };

@@ -104,7 +104,7 @@ impl Catalog {
 
 impl Change {
     /// Decodes the operations. Each AlterConfigs entry becomes a SET.
-    pub fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
+    pub(crate) fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
         let mut requested = Vec::new();
         let mut named = SortedSet::new();
         for (key, code, value) in self.entries() {

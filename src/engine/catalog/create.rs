@@ -123,7 +123,7 @@ impl Catalog {
     }
 
     /// Runs the checks that depend on neither the rest of the request nor ACLs, in Kafka's order (M-222 to M-224).
-    pub fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
+    pub(crate) fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec)?;
         self.check_new_name(&spec.name)?;
         self.check_case(&spec.name, defaults.case)?;

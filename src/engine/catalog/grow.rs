@@ -30,7 +30,7 @@ impl Catalog {
     }
 
     /// Validates growing a topic to `count` partitions and returns the number to add.
-    pub fn check_grow(
+    pub(crate) fn check_grow(
         &self,
         name: &str,
         count: i32,
@@ -66,12 +66,12 @@ impl Catalog {
     }
 
     /// Returns the topic to delete. Unlike in Kafka, deleting an internal topic is INVALID_REQUEST (M-232).
-    pub fn check_delete(&self, name: &str) -> Result<&Arc<Topic>, CatalogError> {
+    pub(crate) fn check_delete(&self, name: &str) -> Result<&Arc<Topic>, CatalogError> {
         deletable(self.topic(name).ok_or_else(|| no_such_topic(name))?)
     }
 
     /// Like [`Self::check_delete`], by topic id (M-232).
-    pub fn check_delete_by_id(&self, id: TopicId) -> Result<&Arc<Topic>, CatalogError> {
+    pub(crate) fn check_delete_by_id(&self, id: TopicId) -> Result<&Arc<Topic>, CatalogError> {
         let unknown = || CatalogError::new(Refusal::UnknownTopicId, "No topic has this id.");
         deletable(self.topic_by_id(id).ok_or_else(unknown)?)
     }

@@ -127,7 +127,7 @@ impl Catalog {
         self.parts.len()
     }
 
-    pub fn text_bytes(&self) -> usize {
+    pub(crate) fn text_bytes(&self) -> usize {
         self.text_bytes
     }
 

@@ -14,7 +14,7 @@ pub use config::Subscription;
 pub use reports::{Report, Reports};
 
 /// The most subscriptions. Each request of a client is compared with all of them.
-pub const MAX_SUBSCRIPTIONS: usize = 64;
+pub(crate) const MAX_SUBSCRIPTIONS: usize = 64;
 
 /// The largest push, before and after decompression. It is the default of Kafka's `telemetry.max.bytes`.
 pub const MAX_PUSH_BYTES: usize = 1 << 20;

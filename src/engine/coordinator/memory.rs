@@ -25,7 +25,7 @@ const ADDED_BYTES: usize = 256;
 const SMALL_TRANSACTION_BYTES: usize = 8 << 10;
 
 /// The message for the responses that can have one.
-pub const STATE_IS_FULL: &str =
+pub(crate) const STATE_IS_FULL: &str =
     "The broker has no memory for more of this. Delete what is unused, or raise memory.state_bytes.";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

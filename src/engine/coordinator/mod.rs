@@ -49,7 +49,7 @@ pub use timers::Timer;
 use timers::Timers;
 
 /// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
-pub const PRODUCER_ID_BLOCK: i64 = 1_000;
+pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 
 /// The contents of `meta.db` in memory, with indexes and timers.
 ///

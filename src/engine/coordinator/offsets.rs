@@ -150,7 +150,13 @@ impl CoordinatorState {
 
     /// Commits an offset outside a transaction. The caller has checked the member. The last write wins, and an offset
     /// may move backward (O-618).
-    pub fn commit_offset(&mut self, key: OffsetKey, position: ConsumerOffset, expires_wall_ms: Option<i64>, now: Now) {
+    pub(crate) fn commit_offset(
+        &mut self,
+        key: OffsetKey,
+        position: ConsumerOffset,
+        expires_wall_ms: Option<i64>,
+        now: Now,
+    ) {
         let committed = StoredOffset { order: self.next_order(), position, at_wall_ms: now.wall_ms, expires_wall_ms };
         if let Some(mask) = self.masks.get(&key).cloned() {
             self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
@@ -271,11 +277,11 @@ impl CoordinatorState {
         parts
     }
 
-    pub fn offset_keys(&self, matches: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
+    pub(crate) fn offset_keys(&self, matches: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
         self.offsets.iter().filter(|(key, _)| matches(&key.1)).map(|(key, _)| key.clone()).collect()
     }
 
-    pub fn stored_offsets<'a>(
+    pub(crate) fn stored_offsets<'a>(
         &'a self,
         group: &'a GroupId,
     ) -> impl Iterator<Item = (PartitionId, &'a StoredOffset)> + 'a {
@@ -316,7 +322,7 @@ impl CoordinatorState {
     }
 
     /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
-    pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
+    pub(crate) fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
         let from = if let Sweep::Groups(from) = std::mem::take(&mut self.sweep) { from } else { "".into() };
         let ids = self.groups.committed_keys(from).take(self.portions().visits_per_turn.saturating_add(1)).cloned();
         let mut visits = 0;
@@ -353,7 +359,7 @@ impl CoordinatorState {
     }
 
     /// Deletes offsets, including values that are staged (T-824) or decided but not visible yet.
-    pub fn remove_offsets(&mut self, keys: Vec<OffsetKey>) {
+    pub(crate) fn remove_offsets(&mut self, keys: Vec<OffsetKey>) {
         let mut pending = SortedSet::new();
         for key in keys {
             if let Some(mask) = self.masks.get(&key).cloned() {

@@ -107,7 +107,7 @@ impl CoordinatorState {
     }
 
     #[cfg(test)]
-    pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
+    pub(crate) fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
         match timer {
             Timer::Txn(id) => self.timers.txns.iter().find(|(_, known)| known == id).map(|(at, _)| *at),
             Timer::Markers(decision_id) => self.timers.markers.by_key.get(decision_id).copied(),

@@ -107,7 +107,7 @@ impl CoordinatorState {
     }
 
     /// Removes and returns the ids that have been idle for `expiration_ms` (T-612).
-    pub fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
+    pub(crate) fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
         let from = if let Sweep::Ids(from) = &self.sweep { from.clone() } else { "".into() };
         let mut rest = self.txns.committed_keys(from);
@@ -211,7 +211,7 @@ impl CoordinatorState {
 
     /// Checks that `group` was added to the producer's open transaction (T-242). The errors are those of
     /// [`Self::verify_partition`].
-    pub fn may_stage(&self, claimed: TxnClaim<'_>, group: &GroupId) -> Result<(), Refusal> {
+    pub(crate) fn may_stage(&self, claimed: TxnClaim<'_>, group: &GroupId) -> Result<(), Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
         txn.check_producer(producer)?;
@@ -516,7 +516,7 @@ impl CoordinatorState {
     }
 
     /// Returns the id of that decision.
-    pub fn pending_decision(&self, id: &TransactionalId) -> Option<u64> {
+    pub(crate) fn pending_decision(&self, id: &TransactionalId) -> Option<u64> {
         self.completing.get(id).copied()
     }
 

@@ -148,7 +148,11 @@ impl AnyGroup {
 /// Rules for offsets and deletion.
 impl AnyGroup {
     /// Checks the member of a TxnOffsetCommit for these partitions (T-244, T-245).
-    pub fn may_stage(&self, claim: &MemberClaim, parts: impl Iterator<Item = PartitionId>) -> Result<(), Refusal> {
+    pub(crate) fn may_stage(
+        &self,
+        claim: &MemberClaim,
+        parts: impl Iterator<Item = PartitionId>,
+    ) -> Result<(), Refusal> {
         match self {
             Self::Classic(group) => group.may_stage(claim),
             Self::Consumer(_) if claims_nothing(claim) => Ok(()),
@@ -163,7 +167,7 @@ impl AnyGroup {
         !self.is_empty() && claims_nothing(claim)
     }
 
-    pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
+    pub(crate) fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         match self {
             Self::Classic(group) => group.is_offset_expired(topic, offset, retention_ms, now),
             Self::Consumer(group) => group.is_offset_expired(topic, offset, retention_ms, now),
@@ -172,16 +176,16 @@ impl AnyGroup {
     }
 
     /// Whether the group may be removed once it has no committed or pending offsets.
-    pub fn is_removable(&self) -> bool {
+    pub(crate) fn is_removable(&self) -> bool {
         self.classic().map_or_else(|| self.is_empty(), Group::is_removable)
     }
 
     /// Checks that DeleteGroups may delete the group (G-465).
-    pub fn may_delete(&self) -> Result<(), Refusal> {
+    pub(crate) fn may_delete(&self) -> Result<(), Refusal> {
         if self.is_empty() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
     }
 
-    pub fn may_delete_offsets(&self) -> Result<(), Refusal> {
+    pub(crate) fn may_delete_offsets(&self) -> Result<(), Refusal> {
         match self {
             Self::Classic(group) => group.may_delete_offsets(),
             Self::Consumer(_) => Ok(()),

@@ -59,7 +59,7 @@ use deadlines::Deadlines;
 use roster::{MemberSet, Roster};
 
 /// The protocol type of consumers, as opposed to Kafka Connect's workers, for example.
-pub const CONSUMER: &str = "consumer";
+pub(crate) const CONSUMER: &str = "consumer";
 
 /// A classic group (G-401). It is cheap to clone, because members are shared and copied only when they change.
 ///
@@ -208,7 +208,7 @@ impl Group {
     }
 
     /// The size of all subscriptions and assignments, which a rebalance stores in one row.
-    pub fn payload_bytes(&self) -> usize {
+    pub(crate) fn payload_bytes(&self) -> usize {
         self.roster.payload_bytes()
     }
 
@@ -235,7 +235,7 @@ impl Group {
     }
 
     /// Returns the group in its next generation, which has no members.
-    pub fn without_members(&self, now: Now) -> Self {
+    pub(crate) fn without_members(&self, now: Now) -> Self {
         let row = GroupRow {
             generation: self.generation.saturating_add(1),
             protocol_type: self.protocol_type.clone(),

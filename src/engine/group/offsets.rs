@@ -46,7 +46,7 @@ pub fn commit_to_unknown(claim: &MemberClaim, names_missing_groups: bool, now: N
 impl Group {
     /// Checks an OffsetCommit (O-607). It is accepted in PreparingRebalance, because consumers commit while their
     /// partitions are being revoked. It is refused in CompletingRebalance (G-459).
-    pub fn may_commit(&self, claim: &MemberClaim) -> Result<(), Refusal> {
+    pub(crate) fn may_commit(&self, claim: &MemberClaim) -> Result<(), Refusal> {
         if self.is_standalone(claim) {
             return Ok(());
         }
@@ -62,7 +62,7 @@ impl Group {
 
     /// Checks a TxnOffsetCommit (T-244), which a rebalance does not block. A request without group metadata is accepted
     /// even if the group has members, because old clients cannot send any.
-    pub fn may_stage(&self, claim: &MemberClaim) -> Result<(), Refusal> {
+    pub(crate) fn may_stage(&self, claim: &MemberClaim) -> Result<(), Refusal> {
         if self.is_standalone(claim) || claims_nothing(claim) {
             return Ok(());
         }
@@ -70,7 +70,7 @@ impl Group {
     }
 
     /// Renews the member's session, since a commit counts as a heartbeat (G-452). The row does not change.
-    pub fn record_commit(&self, claim: &MemberClaim, now: Now) -> GroupStep {
+    pub(crate) fn record_commit(&self, claim: &MemberClaim, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
         match &self.state {
             State::Preparing(_) | State::Stable(_) => step.next.restart_session(&claim.member, now),
@@ -113,7 +113,7 @@ impl Group {
 
     /// Whether a committed offset has expired (O-641 to O-644). None expires during a rebalance or while the
     /// subscription is unknown. The caller must keep an offset for which a transaction has a pending value (T-826).
-    pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
+    pub(crate) fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         let counted_from_ms = match &self.state {
             State::Empty { since_ms } if self.protocol_type.is_some() => *since_ms,
             State::Empty { .. } => offset.committed_ms,
@@ -126,13 +126,13 @@ impl Group {
 
     /// Whether the group may be removed once it has no committed or pending offsets (O-644, T-826). It stays while a
     /// client may still join with an issued member id.
-    pub fn is_removable(&self) -> bool {
+    pub(crate) fn is_removable(&self) -> bool {
         self.is_empty() && self.pending.is_empty()
     }
 
     /// Refuses OffsetDelete if the group has members that are not consumers. The caller must also refuse each topic
     /// that [`Group::subscription`] covers (G-466).
-    pub fn may_delete_offsets(&self) -> Result<(), Refusal> {
+    pub(crate) fn may_delete_offsets(&self) -> Result<(), Refusal> {
         if self.is_empty() || self.is_consumer() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
     }
 

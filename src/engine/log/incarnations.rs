@@ -104,7 +104,7 @@ impl Incarnations {
 }
 
 /// Returns the leader epoch that the wall clock yields.
-pub fn epoch_by_clock(wall_ms: i64) -> i32 {
+pub(crate) fn epoch_by_clock(wall_ms: i64) -> i32 {
     wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK.into()).try_into().unwrap_or(0)
 }
 

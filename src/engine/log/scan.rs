@@ -107,7 +107,8 @@ pub fn check_sum(header: &Header, bytes: &[u8]) -> Result<(), Flaw> {
 }
 
 /// Fully checks the first batch in `bytes`, which extend to the end of the file.
-pub fn check_batch(bytes: &[u8], expected: Expected) -> Result<(Header, usize), Flaw> {
+#[cfg(test)]
+pub(crate) fn check_batch(bytes: &[u8], expected: Expected) -> Result<(Header, usize), Flaw> {
     let header = Header::read(bytes).ok_or(Flaw::ShortHeader)?;
     let left = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
     let size = check_header(&header, left, expected)?;

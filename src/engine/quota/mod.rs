@@ -15,7 +15,7 @@ pub use usage::Usage;
 use crate::shared_map::SharedMap;
 
 /// The most entities that can have quotas.
-pub const MAX_ENTITIES: usize = 10_000;
+pub(crate) const MAX_ENTITIES: usize = 10_000;
 
 /// What a quota limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

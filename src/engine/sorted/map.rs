@@ -129,11 +129,11 @@ impl<K, V> SortedMap<K, V> {
         self.iter().next_back()
     }
 
-    pub fn pop_first(&mut self) -> Option<(K, V)> {
+    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
         (self.len > 0).then(|| self.remove_at(Position::FIRST))
     }
 
-    pub fn pop_last(&mut self) -> Option<(K, V)> {
+    pub(crate) fn pop_last(&mut self) -> Option<(K, V)> {
         let chunk = self.earlier.len().checked_sub(usize::from(self.last.is_empty()))?;
         Some(self.remove_at(Position { chunk, at: self.chunk(chunk).len() - 1 }))
     }
@@ -377,7 +377,7 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     /// Like [`get`](Self::get), but first tries the entry that the last call with this hint has found.
     #[inline]
-    pub fn get_hinted<Q: Ord + ?Sized>(&self, key: &Q, hint: &Hint) -> Option<&V>
+    pub(crate) fn get_hinted<Q: Ord + ?Sized>(&self, key: &Q, hint: &Hint) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -516,7 +516,7 @@ impl<'a, K, V> Entry<'a, K, V> {
         self.or_insert_with(V::default)
     }
 
-    pub fn and_modify(mut self, change: impl FnOnce(&mut V)) -> Self {
+    pub(crate) fn and_modify(mut self, change: impl FnOnce(&mut V)) -> Self {
         if let Self::Occupied(value) = &mut self {
             change(value);
         }

@@ -39,11 +39,11 @@ impl<T> SortedSet<T> {
         self.iter().next_back()
     }
 
-    pub fn pop_first(&mut self) -> Option<T> {
+    pub(crate) fn pop_first(&mut self) -> Option<T> {
         Some(self.0.pop_first()?.0)
     }
 
-    pub fn pop_last(&mut self) -> Option<T> {
+    pub(crate) fn pop_last(&mut self) -> Option<T> {
         Some(self.0.pop_last()?.0)
     }
 

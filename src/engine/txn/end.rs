@@ -77,7 +77,7 @@ pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: b
 
 /// The check for EndTxn version 5, whose epoch identifies one transaction (T-255, T-256). A copy that arrives after the
 /// next transaction has begun gets `ProducerFenced` and ends nothing.
-pub fn check_end_by_epoch(
+pub(crate) fn check_end_by_epoch(
     txn: &Txn,
     claimed: Producer,
     requested: Outcome,
@@ -139,7 +139,7 @@ pub const RETRY_MAX_MS: i64 = 1_000;
 /// The backoff after the first failure.
 pub const RETRY_FIRST_MS: i64 = 10;
 /// How long a damaged partition may block a transactional id before its marker is deferred.
-pub const PARKED_TIMEOUT_MS: i64 = 5_000;
+pub(crate) const PARKED_TIMEOUT_MS: i64 = 5_000;
 
 /// A decided transaction and the markers that it still needs, one in each of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -191,7 +191,7 @@ impl MarkerState {
     }
 
     /// See [`PendingMarkers::deadline_mono_ms`].
-    pub fn has_deadline(self) -> bool {
+    pub(crate) fn has_deadline(self) -> bool {
         match self {
             Self::Due { .. } | Self::Parked => true,
             Self::Requested { .. } | Self::Deferred | Self::Synced => false,
@@ -215,7 +215,7 @@ impl PendingMarkers {
     }
 
     /// Defers the parked markers once their timeout has passed, and returns whether it has.
-    pub fn defer_parked(&mut self, now_mono_ms: i64) -> bool {
+    pub(crate) fn defer_parked(&mut self, now_mono_ms: i64) -> bool {
         let has_passed = now_mono_ms >= self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS);
         if has_passed {
             let parked = self.parts.values_mut().filter(|part| part.state == MarkerState::Parked);
@@ -239,7 +239,7 @@ impl PendingMarkers {
     }
 
     /// Records that those markers were requested.
-    pub fn set_due_requested(&mut self, now_mono_ms: i64) {
+    pub(crate) fn set_due_requested(&mut self, now_mono_ms: i64) {
         for marker in self.parts.values_mut().filter(|marker| marker.state.is_due(now_mono_ms)) {
             marker.state = MarkerState::Requested { tries: marker.state.tries() };
         }

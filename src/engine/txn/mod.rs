@@ -198,7 +198,7 @@ impl Txn {
     }
 
     /// Checks that a transaction is open and that `group` was added to it. This precedes the group's checks (T-242).
-    pub fn may_stage(&self, claimed: Producer, group: &GroupId) -> Result<(), Refusal> {
+    pub(crate) fn may_stage(&self, claimed: Producer, group: &GroupId) -> Result<(), Refusal> {
         self.check_producer(claimed)?;
         match self.ongoing() {
             Some(ongoing) if ongoing.groups.contains(group) => Ok(()),
@@ -208,7 +208,7 @@ impl Txn {
 
     /// Checks that a transaction is open and that `part` was added to it (T-222). A Produce that fails this check gets
     /// INVALID_TXN_STATE.
-    pub fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&Ongoing, Refusal> {
+    pub(crate) fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&Ongoing, Refusal> {
         self.check_producer(claimed)?;
         self.ongoing().filter(|ongoing| ongoing.parts.contains(&part)).ok_or(Refusal::InvalidTxnState)
     }

@@ -113,7 +113,7 @@ impl Ops {
 
     /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
     /// the background.
-    pub async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
+    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
         let mut ends = self.known_ends(&parts);
         let unknown = |ends: &SortedMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
             parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
@@ -136,7 +136,7 @@ impl Ops {
     }
 
     /// Queues partitions to be opened in the background.
-    pub fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
+    pub(crate) fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
         self.ends_cache.queued.send_modify(|queued| queued.extend(parts));
     }
 

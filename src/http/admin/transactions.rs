@@ -75,7 +75,7 @@ impl Ops {
         ApiError::unavailable(why.unwrap_or(SHUTTING_DOWN))
     }
 
-    pub async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
+    pub(crate) async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
         let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
@@ -165,7 +165,7 @@ impl Ops {
 
     /// Executes the action, and writes it and its result to the audit log. The future must run to completion even if
     /// the client disconnects.
-    pub async fn execute_action(
+    pub(crate) async fn execute_action(
         &self,
         action: Action,
         id: String,

@@ -29,7 +29,7 @@ async fn show(call: Call) -> RouteResult {
     ok(&call.ops()?.whole_transaction(record, &call.caller).await?)
 }
 
-pub struct RecordName {
+pub(crate) struct RecordName {
     topic: String,
     partition: i32,
     offset: Offset,
@@ -48,7 +48,7 @@ impl RecordName {
 
 impl Ops {
     /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917).
-    pub async fn whole_transaction(
+    pub(crate) async fn whole_transaction(
         self: &Arc<Self>,
         record: RecordName,
         caller: &Caller,

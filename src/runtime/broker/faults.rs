@@ -16,7 +16,7 @@ impl Broker {
         self.faults.as_ref()
     }
 
-    pub fn simulates_full_disk(&self) -> bool {
+    pub(crate) fn simulates_full_disk(&self) -> bool {
         self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
     }
 

@@ -11,7 +11,7 @@ impl Broker {
 
     /// In cluster mode, waits until all answered changes of ACLs and credentials are in force. Returns false if the broker
     /// is stopping.
-    pub async fn await_rules_in_force(&self) -> bool {
+    pub(crate) async fn await_rules_in_force(&self) -> bool {
         // Startup answers nobody, and must not wait for the lease of a leader that has died.
         let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
         let Some(leadership) = self.leadership().filter(has_served) else { return true };

@@ -2,7 +2,7 @@
 
 pub mod aborts;
 mod access;
-pub mod administration;
+pub(crate) mod administration;
 mod backup;
 mod consumer_groups;
 pub mod declared;

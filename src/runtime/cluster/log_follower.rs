@@ -184,7 +184,7 @@ impl LogFollower {
         Self { membership, logs, rows, starts: None, unread, rests_until_mono_ms: i64::MIN, sweep_mono_ms: i64::MIN }
     }
 
-    pub fn has_logs(&self) -> bool {
+    pub(crate) fn has_logs(&self) -> bool {
         !self.logs.is_empty()
     }
 

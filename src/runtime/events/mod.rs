@@ -40,7 +40,7 @@ use crate::messages::MarkerStatus;
 /// The limit on groups for which unguarded offsets are logged.
 const MAX_UNGUARDED_LOGGED: usize = 1_000;
 /// The limit on partitions that [`Event::Decided`] names.
-pub const MAX_NAMED_PARTITIONS: usize = 256;
+pub(crate) const MAX_NAMED_PARTITIONS: usize = 256;
 
 /// Something that has happened in an owner. The variants up to `Finished` are a transaction's life, in order.
 ///
@@ -172,7 +172,7 @@ impl Events {
 
     /// Passes an event to every reader. It is part of each caller, where only the code for that kind of event remains.
     #[inline(always)]
-    pub fn emit(&self, event: &Event<'_>) {
+    pub(crate) fn emit(&self, event: &Event<'_>) {
         metrics::record(&self.metrics, &self.timers, event);
         // A log line looks up its trace id, so it must be written before the event closes that trace.
         self.log(event);
@@ -184,17 +184,17 @@ impl Events {
         }
     }
 
-    pub fn has_tracer(&self) -> bool {
+    pub(crate) fn has_tracer(&self) -> bool {
         self.tracer.is_some()
     }
 
     /// Whether the console's history is kept.
-    pub fn has_history(&self) -> bool {
+    pub(crate) fn has_history(&self) -> bool {
         self.history.is_some()
     }
 
     /// Whether traces or the history are kept. If not, owners skip the work that only those need.
-    pub fn is_recorded(&self) -> bool {
+    pub(crate) fn is_recorded(&self) -> bool {
         self.tracer.is_some() || self.history.is_some()
     }
 
@@ -215,18 +215,18 @@ impl Events {
     }
 
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
-    pub fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
+    pub(crate) fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
         self.fencings.previous(fencing)
     }
 
-    pub fn count_refused_batch(&self, refusal: Refusal) {
+    pub(crate) fn count_refused_batch(&self, refusal: Refusal) {
         if let Some(error) = sequence_error(refusal) {
             self.metrics.sequence_error(error);
         }
     }
 
     /// Logs how many fencing lines the rate limit has suppressed. Call it periodically.
-    pub fn log_suppressed(&self, now: Now) {
+    pub(crate) fn log_suppressed(&self, now: Now) {
         self.fencings.log_suppressed(now);
     }
 

@@ -22,14 +22,14 @@ struct LastLogged {
 
 impl WarningLog {
     /// Logs a failed operation. The rate limit is shared by all partitions.
-    pub fn storage_error(&self, what: &'static str, part: PartitionId, error: &StoreError, now: Now) {
+    pub(crate) fn storage_error(&self, what: &'static str, part: PartitionId, error: &StoreError, now: Now) {
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(part = part.0, silenced, %error, "{what}");
         }
     }
 
     /// Explains why the coordinator has refused to keep something.
-    pub fn limit_reached(&self, limit: ReachedLimit, name: &str, now: Now) {
+    pub(crate) fn limit_reached(&self, limit: ReachedLimit, name: &str, now: Now) {
         let what = match limit {
             ReachedLimit::Count(LimitKind::Groups) => {
                 "a new group was refused with POLICY_VIOLATION because groups.max_groups is reached; delete unused \
@@ -71,7 +71,7 @@ impl WarningLog {
     }
 
     /// Explains why a partition refused a new producer.
-    pub fn producer_limit_reached(&self, part: PartitionId, producer_id: i64, now: Now) {
+    pub(crate) fn producer_limit_reached(&self, part: PartitionId, producer_id: i64, now: Now) {
         let what = "a partition refused a new producer with POLICY_VIOLATION because producers.max_ids or \
                     memory.state_bytes is reached; reuse producers, lower producers.id_expiration_ms or raise the limit";
         if let Some(silenced) = self.admits(what, now) {
@@ -79,7 +79,7 @@ impl WarningLog {
         }
     }
 
-    pub fn replicas_refused(&self, topic: &str, now: Now) {
+    pub(crate) fn replicas_refused(&self, topic: &str, now: Now) {
         let what = "a topic was refused, because a single node cannot have several replicas; set \
                     topics.accept_replication_factor = true to create it with one";
         if let Some(silenced) = self.admits(what, now) {

@@ -335,7 +335,7 @@ fn log_settings(options: &HarnessOptions) -> SegmentSettings {
     }
 }
 
-pub fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
+pub(crate) fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
     PartitionConfig { log: log_settings(options), timestamp_type: TimestampType::CreateTime, retention }
 }
 

@@ -91,7 +91,7 @@ pub fn nothing_twice(harness: &Harness, part: PartitionId) {
 
 /// Asserts that a turn decides to commit only transactions whose records are all on disk. A client could tell that only after
 /// a power cut at just this moment.
-pub fn commits_follow_their_records(harness: &Harness, turn: &CoordinatorTurn) {
+pub(crate) fn commits_follow_their_records(harness: &Harness, turn: &CoordinatorTurn) {
     for (part, requests) in &turn.markers {
         let owner = harness.parts.get(part).and_then(|partition| partition.lifecycle.owner());
         for (_, request) in requests.iter().filter(|(_, request)| request.outcome == Outcome::Commit && !request.redo) {

@@ -242,7 +242,7 @@ impl Harness {
     }
 
     /// One turn may leave another deadline overdue, but many in a row mean that the coordinator is spinning.
-    pub fn check_no_spin(&mut self) {
+    pub(crate) fn check_no_spin(&mut self) {
         if !self.inbox.is_empty() || !self.is_due() {
             self.overdue_turns = 0;
             return;
@@ -297,7 +297,7 @@ impl Harness {
         }
     }
 
-    pub fn apply_catalog(&mut self, update: CatalogUpdate) {
+    pub(crate) fn apply_catalog(&mut self, update: CatalogUpdate) {
         for (part, row) in &update.created {
             let source =
                 build::source(&self.log_disk(), &self.options, &update.catalog, row).expect("its topic is in the news");

@@ -216,7 +216,7 @@ impl Harness {
         self.topic_as(TopicId(topic_id), name, partitions)
     }
 
-    pub fn topic_as(&mut self, topic_id: TopicId, name: &str, partitions: i32) -> Vec<PartitionId> {
+    pub(crate) fn topic_as(&mut self, topic_id: TopicId, name: &str, partitions: i32) -> Vec<PartitionId> {
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let to = self.send(Command::CreateTopics(vec![(spec, topic_id)]));
         self.run_until_idle();
@@ -230,13 +230,13 @@ impl Harness {
         self.init_with(name, 60_000)
     }
 
-    pub fn init_with(&mut self, name: &str, timeout_ms: i32) -> Producer {
+    pub(crate) fn init_with(&mut self, name: &str, timeout_ms: i32) -> Producer {
         let to = self.send_init(name, timeout_ms);
         self.run_until_idle();
         self.producer_reply(to).expect("an owner")
     }
 
-    pub fn producer_reply(&mut self, to: ReplyTo) -> Result<Producer, Refusal> {
+    pub(crate) fn producer_reply(&mut self, to: ReplyTo) -> Result<Producer, Refusal> {
         match self.take_reply(to) {
             Reply::Producer(producer) => Ok(producer),
             Reply::Refused(refusal) => Err(refusal),

@@ -157,7 +157,7 @@ pub struct Buggy {
 
 impl Buggy {
     /// Wraps `store` if the enabled known bug is one of the store's.
-    pub fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
+    pub(crate) fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
         let bug = [Bug::OffsetsOutsideDecision, Bug::PendingMarkersKeptAfterStart, Bug::PendingMarkersRemovedEarly]
             .into_iter()
             .find(|bug| is_in(*bug));

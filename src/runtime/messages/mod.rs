@@ -255,7 +255,7 @@ impl Command {
         }
     }
 
-    pub fn changes_access(&self) -> bool {
+    pub(crate) fn changes_access(&self) -> bool {
         if let Self::Audited(_, command) = self {
             return command.changes_access();
         }

@@ -76,7 +76,7 @@ pub enum PartitionMessage {
 impl PartitionMessage {
     /// Whether it makes no difference to this message if a seal of the producer overtakes it. That holds for the producer's
     /// own grant too, because the owner remembers the seal.
-    pub fn may_follow_seal_of(&self, sealed: i64) -> bool {
+    pub(crate) fn may_follow_seal_of(&self, sealed: i64) -> bool {
         matches!(self, Self::Grant(_))
             || matches!(self, Self::Append(append) if append.header.producer_id != sealed)
             || matches!(self, Self::Seal { producer_id, .. } if *producer_id != sealed)
@@ -84,13 +84,13 @@ impl PartitionMessage {
     }
 
     /// Whether the message has no effect that anybody sees before a flush.
-    pub fn awaits_flush(&self) -> bool {
+    pub(crate) fn awaits_flush(&self) -> bool {
         matches!(self, Self::WriteMarkers(_))
             || matches!(self, Self::Append(append) if append.durable || append.header.is_transactional())
     }
 
     /// Returns how many bytes the message appends, or `None` if it may need other disk work.
-    pub fn light_bytes(&self) -> Option<usize> {
+    pub(crate) fn light_bytes(&self) -> Option<usize> {
         match self {
             Self::Grant(_) | Self::Seal { .. } | Self::Unseal { .. } | Self::Missed(_) => Some(0),
             Self::Append(append) => Some(append.batch.len()),

@@ -180,7 +180,7 @@ impl Backups {
     }
 
     /// Whether the partition must keep the files of dropped segments. If so, it gets `Unlink` when the backup ends.
-    pub fn keeps_segments(&self, part: PartitionId) -> bool {
+    pub(crate) fn keeps_segments(&self, part: PartitionId) -> bool {
         self.active.lock().as_mut().map(|active| active.segments.insert(part)).is_some()
     }
 
@@ -193,7 +193,7 @@ impl Backups {
         remove_condemned(&**disk, &dir)
     }
 
-    pub fn record_cut(&self, cut: TailCut) {
+    pub(crate) fn record_cut(&self, cut: TailCut) {
         if let Some(active) = &mut *self.active.lock() {
             active.cuts.push(cut);
         }
@@ -216,7 +216,7 @@ impl Backups {
 
     /// Captures the backup point if one was requested. The coordinator calls this between two of its turns. If a
     /// partition's turn runs too long, the reply is `None` and the requester tries again.
-    pub fn capture(
+    pub(crate) fn capture(
         &self,
         coordinator: &Coordinator,
         clock: &Clock,

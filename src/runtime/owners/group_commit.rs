@@ -159,7 +159,7 @@ impl GroupCommit {
     }
 
     /// See [`Batching`]. It must not be held across a flush. Other waiters are delayed by [`LAZY`] at most.
-    pub fn batching(&self) -> Batching<'_> {
+    pub(crate) fn batching(&self) -> Batching<'_> {
         self.state.lock().demand.batching += 1;
         Batching(self)
     }
@@ -297,7 +297,7 @@ impl GroupCommit {
     }
 
     /// In cluster mode a flush only sends. A pool thread that flushes outside group commit calls this before it publishes.
-    pub fn confirm_sent(&self) -> Result<(), StoreError> {
+    pub(crate) fn confirm_sent(&self) -> Result<(), StoreError> {
         if self.storage.is_replicated { (self.storage.flush_rows)() } else { Ok(()) }
     }
 
@@ -330,7 +330,7 @@ impl GroupCommit {
     }
 
     /// Returns the last awaited entry, or `None` if it is not on disk yet.
-    pub fn idle_at(&self) -> Option<u64> {
+    pub(crate) fn idle_at(&self) -> Option<u64> {
         let entry = self.state.lock().demand.entry;
         (self.waiters.position() >= entry).then_some(entry)
     }

@@ -110,7 +110,7 @@ impl Inbox {
     }
 
     /// Has the next round take the messages if all are light, and otherwise the coordinator's thread.
-    pub fn request_turn(&self, router: &Router) {
+    pub(crate) fn request_turn(&self, router: &Router) {
         let state = self.state.lock();
         let are_light = state.messages.are_light();
         let urgency = state.messages.urgency();
@@ -121,14 +121,14 @@ impl Inbox {
     }
 
     /// Gives the turn that was offered to a round to the coordinator's thread.
-    pub fn wake_thread(&self) {
+    pub(crate) fn wake_thread(&self) {
         // That thread may have made the offer itself, and releases the lock only when it waits.
         drop(self.state.lock());
         self.changed.notify();
     }
 
     /// Runs a turn on the calling thread, unless it could be long.
-    pub fn turn_in_round(&self, now: Now, router: &Router) {
+    pub(crate) fn turn_in_round(&self, now: Now, router: &Router) {
         let mut state = self.state.lock();
         // If the coordinator's thread has the owner, it checks for messages when its turn ends.
         if state.owner.is_none() || state.messages.queue.is_empty() {

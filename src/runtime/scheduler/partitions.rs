@@ -210,7 +210,7 @@ impl Partitions {
 
     /// Adds a partition that recovery has loaded. It is not served until the markers in `backlog` are written, and
     /// the transactions that are still open after them and are not in `known` are aborted.
-    pub fn add_loaded(
+    pub(crate) fn add_loaded(
         &self,
         part: PartitionId,
         shared: Arc<SharedPartition>,
@@ -225,7 +225,7 @@ impl Partitions {
 
     /// Adds a partition that recovery could not open. It is not served until the markers in `backlog` are written, and
     /// the open transactions in its log that are not in `known` are aborted.
-    pub fn add_unopened(
+    pub(crate) fn add_unopened(
         &self,
         part: PartitionId,
         source: PartitionSource,
@@ -239,7 +239,7 @@ impl Partitions {
     }
 
     /// Adds a partition that recovery found damaged.
-    pub fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
+    pub(crate) fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle =
             Lifecycle::damaged(part, why, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
@@ -284,7 +284,7 @@ impl Partitions {
 
     /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
     /// the old owner's last turn could write into the new directory.
-    pub fn finish_drops(&self, dir: &OsStr) {
+    pub(crate) fn finish_drops(&self, dir: &OsStr) {
         let deleted = self.deleted.lock().get(&dir.to_ascii_lowercase()).cloned();
         for slot in deleted.iter().flatten() {
             let mut lifecycle = slot.lifecycle.lock();
@@ -345,7 +345,7 @@ impl Partitions {
 
     /// Hands the partitions to the test harness, which has no threads.
     #[cfg(any(test, feature = "testing"))]
-    pub fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
+    pub(crate) fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
         let slots = self.slots.into_inner().into_iter();
         let lifecycle =
             |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.lifecycle.into_inner())));
@@ -378,13 +378,13 @@ impl Partitions {
         lifecycle.is_some_and(|lifecycle| lifecycle.owner().is_some_and(|owner| owner.has_open_grant(header, txn)))
     }
 
-    pub fn is_full_of_producers(&self) -> bool {
+    pub(crate) fn is_full_of_producers(&self) -> bool {
         excludes_transactions(&self.settings.producers, self.settings.config.memory.state_bytes)
     }
 
     /// Whether the producer would be one more for the partition, and not its first, which is logged as a refusal. The
     /// call waits for a running turn.
-    pub fn refuses_producer(&self, part: PartitionId, producer: Producer) -> bool {
+    pub(crate) fn refuses_producer(&self, part: PartitionId, producer: Producer) -> bool {
         let is_stranger = |owner: &PartitionOwner| owner.knows_only_others(producer);
         let is_refused = self.slot(part).is_some_and(|slot| slot.lifecycle.lock().owner().is_some_and(is_stranger));
         if is_refused {
@@ -394,7 +394,7 @@ impl Partitions {
     }
 
     /// Returns the partition's row if it is damaged.
-    pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
+    pub(crate) fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
     }
 }
@@ -424,14 +424,14 @@ impl Partitions {
     }
 
     /// See [`Lifecycle::try_seal`]. The call never waits for a turn.
-    pub fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<Offset> {
+    pub(crate) fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<Offset> {
         let slot = self.slot(part)?;
         let mailbox = slot.mailbox.lock();
         slot.lifecycle.try_lock().filter(|_| !mailbox.is_in_turn)?.try_seal(&mailbox.messages, producer_id, number)
     }
 
     /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
-    pub fn send_background(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
+    pub(crate) fn send_background(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else { return self.send(part, message, router) };
         if slot.enqueue_background(message) {
             self.file_work.push(Work::Background(slot));
@@ -615,7 +615,7 @@ impl Partitions {
 
     /// Gives a turn to each partition that remembers producers, if that is due after `idle_ms`, and returns whether it was.
     /// Producers expire only in a turn, and those of an idle partition count against the limit of all.
-    pub fn expire_producers(&self, idle_ms: i64, router: &Router) -> bool {
+    pub(crate) fn expire_producers(&self, idle_ms: i64, router: &Router) -> bool {
         let is_full = is_full(&self.settings.producers, self.settings.config.memory.state_bytes);
         let is_due = idle_ms >= expiry_interval_ms(self.settings.config.producers.id_check_interval_ms, is_full);
         if is_due {
@@ -626,7 +626,7 @@ impl Partitions {
     }
 
     /// Wakes the partitions that have work to retry; see [`Lifecycle::waits_for_space`].
-    pub fn retry_after_full_disk(&self, router: &Router) {
+    pub(crate) fn retry_after_full_disk(&self, router: &Router) {
         for part in std::mem::take(&mut *self.waiting_for_space.lock()) {
             self.send(part, PartitionMessage::Load, router);
         }

@@ -111,7 +111,7 @@ impl Router {
     }
 
     /// Delivers messages in order. The coordinator gets all of its messages before it takes a turn.
-    pub fn deliver_all(&self, outbox: Vec<Outgoing>) {
+    pub(crate) fn deliver_all(&self, outbox: Vec<Outgoing>) {
         let mut for_coordinator = false;
         for outgoing in outbox {
             if self.broken.get().is_some() {
@@ -146,7 +146,7 @@ impl Router {
     }
 
     /// Lets a partition remove the files that it has kept for a backup.
-    pub fn unlink_kept_files(&self, part: PartitionId) {
+    pub(crate) fn unlink_kept_files(&self, part: PartitionId) {
         self.partitions.send(part, PartitionMessage::Unlink, self);
     }
 
@@ -160,7 +160,7 @@ impl Router {
         Arc::clone(&self.access.read())
     }
 
-    pub fn has_quotas(&self) -> bool {
+    pub(crate) fn has_quotas(&self) -> bool {
         self.has_quotas.load(Ordering::Acquire)
     }
 
@@ -182,7 +182,7 @@ impl Router {
         drop(self.broken.set("abandoned".to_owned()));
     }
 
-    pub fn set_disk_full(&self, why: Option<&str>) {
+    pub(crate) fn set_disk_full(&self, why: Option<&str>) {
         let mut disk_full = self.disk_full.lock();
         if disk_full.as_deref() != why {
             *disk_full = why.map(str::to_owned);
@@ -190,7 +190,7 @@ impl Router {
     }
 
     /// Returns the store's error text while the coordinator cannot commit because the disk is full.
-    pub fn disk_full_reason(&self) -> Option<String> {
+    pub(crate) fn disk_full_reason(&self) -> Option<String> {
         self.disk_full.lock().clone()
     }
 
@@ -202,7 +202,7 @@ impl Router {
 
 impl Router {
     /// See [`Damages::store`](crate::owners::damage::Damages::store). A failed flush ends the process.
-    pub fn store_damages(&self) {
+    pub(crate) fn store_damages(&self) {
         if let Err(error) = self.partitions.damages().store() {
             self.broken(&error);
         }

@@ -131,7 +131,7 @@ impl<T> Uploads<T> {
     }
 
     /// Returns the tokens that have waited too long. Their uploads go on, and do no harm if they succeed.
-    pub fn give_up_late(&self, mono_ms: i64, metrics: &Metrics) -> Vec<T> {
+    pub(crate) fn give_up_late(&self, mono_ms: i64, metrics: &Metrics) -> Vec<T> {
         let mut state = self.state.lock();
         let oldest = state.running.values().next().map(|upload| upload.since_mono_ms);
         if oldest

@@ -54,7 +54,7 @@ impl<W> FlushQueue<W> {
 
     /// Like [`advance`](Self::advance), but the position moves only after `release` has handled all waiters. A waiter
     /// that arrives meanwhile is released after them, so no reply overtakes the update that it depends on.
-    pub fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
+    pub(crate) fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
         loop {
             let mut state = self.state.lock();
             let mut done = Vec::with_capacity(state.waiting.partition_point(|(position, _)| *position <= upto));

@@ -59,7 +59,7 @@ pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
 }
 
 /// Like [`join_all`], for futures that need no box.
-pub async fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
+pub(crate) async fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.map(Part::Running).collect();
     let mut running = parts.len();
     let woken = (running > FEW).then(|| Arc::new(Woken::new(((0..running).collect(), Waker::noop().clone()))));

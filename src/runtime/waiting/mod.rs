@@ -1,7 +1,7 @@
 //! Ways to wait: for other futures, for a position on disk, for work and for the clock.
 
-pub mod flush_queue;
+pub(crate) mod flush_queue;
 pub mod futures;
 pub mod sleeper;
 pub mod wakeup;
-pub mod work_queue;
+pub(crate) mod work_queue;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use parking_lot::{Condvar, Mutex};
 
-pub struct WorkQueue<T> {
+pub(crate) struct WorkQueue<T> {
     state: Mutex<State<T>>,
     changed: Condvar,
 }
@@ -21,13 +21,13 @@ impl<T> Default for WorkQueue<T> {
 }
 
 impl<T> WorkQueue<T> {
-    pub fn push(&self, item: T) {
+    pub(crate) fn push(&self, item: T) {
         self.state.lock().waiting.push_back(item);
         self.changed.notify_one();
     }
 
     /// Waits for the next item. Returns `None` once the queue is closed and empty.
-    pub fn take(&self) -> Option<T> {
+    pub(crate) fn take(&self) -> Option<T> {
         let mut state = self.state.lock();
         loop {
             if let Some(item) = state.waiting.pop_front() {
@@ -41,11 +41,11 @@ impl<T> WorkQueue<T> {
     }
 
     #[cfg(any(test, feature = "testing"))]
-    pub fn try_take(&self) -> Option<T> {
+    pub(crate) fn try_take(&self) -> Option<T> {
         self.state.lock().waiting.pop_front()
     }
 
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.state.lock().open = false;
         self.changed.notify_all();
     }

@@ -108,7 +108,7 @@ impl StoredJournal {
     }
 
     /// Visits the commits of `meta.db`. Settled ones count too, because a damaged write-ahead log loses them.
-    pub fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
+    pub(crate) fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
         self.each_entry(&mut |entry, _| match entry {
             Entry::Rows(redo) => visit(redo),
             Entry::Log { .. } => Ok(()),

@@ -190,7 +190,7 @@ impl Log {
     }
 
     /// The base offset of the oldest segment.
-    pub fn first_base(&self) -> Offset {
+    pub(crate) fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(self.active.base, |segment| segment.base)
     }
 

@@ -100,7 +100,7 @@ impl LogReader {
     }
 
     /// The base offset of the oldest segment. The log start may be higher.
-    pub fn first_base(&self) -> Offset {
+    pub(crate) fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(0, |segment| segment.base)
     }
 

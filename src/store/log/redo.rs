@@ -103,7 +103,7 @@ impl Redo {
 
     /// Records the log's end in the journal beside the log, because the journal is about to be retired. Call it after
     /// [`finish`](Self::finish).
-    pub fn store_end(&self, flush: Flush) -> Result<(), StoreError> {
+    pub(crate) fn store_end(&self, flush: Flush) -> Result<(), StoreError> {
         if self.proven.offset <= self.row.point.map_or(0, |point| point.synced_offset) {
             return Ok(());
         }

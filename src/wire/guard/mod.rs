@@ -19,7 +19,7 @@ use super::cursor::{Cursor, Malformed, Width};
 use shapes::{Field, Kind, Shape};
 
 /// The maximum number of unknown tagged fields in a request. No client sends any on purpose.
-pub const MAX_UNKNOWN_TAGS: u32 = 64;
+pub(crate) const MAX_UNKNOWN_TAGS: u32 = 64;
 
 /// The memory limit for the decoded arrays of one request. It allows a quarter of a million partitions.
 pub const MAX_DECODED_BYTES: usize = 32 << 20;

@@ -45,7 +45,12 @@ impl ConsumerGroup {
     }
 
     /// Handles the classic Heartbeat. The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
-    pub fn classic_heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+    pub(crate) fn classic_heartbeat(
+        &self,
+        claim: &MemberClaim,
+        reply: ReplyTo,
+        context: StepContext<'_>,
+    ) -> ConsumerStep {
         let mut draft = self.draft(context);
         let result = draft.visit(claim).and_then(|member| {
             let group = &draft.group;

@@ -77,7 +77,7 @@ impl ConsumerGroup {
     }
 
     /// Describes it in the terms of a classic group, with the assignor as its protocol.
-    pub fn describe_as_classic(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
+    pub(crate) fn describe_as_classic(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
         let describe = |member: &Arc<ConsumerMember>| MemberDescription {
             member: member.id.clone(),
             instance: member.instance.clone(),

@@ -98,7 +98,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.
-    pub fn vacated(&self, now: Now) -> Option<Group> {
+    pub(crate) fn vacated(&self, now: Now) -> Option<Group> {
         let state = RowState::Empty { since_ms: self.empty_since_ms };
         self.is_empty().then(|| Group::restored(self.classic_row(state), now))
     }

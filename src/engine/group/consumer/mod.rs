@@ -153,7 +153,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the group at its next epoch, which has no members.
-    pub fn without_members(&self, now: Now) -> Self {
+    pub(crate) fn without_members(&self, now: Now) -> Self {
         Self::new(self.epoch.saturating_add(1), now)
     }
 
@@ -171,7 +171,7 @@ impl ConsumerGroup {
     }
 
     /// The part of [`Self::bytes`] that the members have sent.
-    pub fn stated_bytes(&self) -> usize {
+    pub(crate) fn stated_bytes(&self) -> usize {
         self.stated_bytes
     }
 

@@ -13,7 +13,11 @@ impl ConsumerGroup {
     /// A member's epoch can rise at any heartbeat, so a commit may carry an older one. That is accepted for partitions
     /// that the member has held ever since, because no other member can have consumed them meanwhile. The same
     /// limit applies while it is revoking, because it may have released other partitions without getting a new epoch.
-    pub fn may_commit(&self, claim: &MemberClaim, mut parts: impl Iterator<Item = PartitionId>) -> Result<(), Refusal> {
+    pub(crate) fn may_commit(
+        &self,
+        claim: &MemberClaim,
+        mut parts: impl Iterator<Item = PartitionId>,
+    ) -> Result<(), Refusal> {
         if claim.generation < 0 && self.is_empty() {
             return Ok(());
         }
@@ -25,13 +29,13 @@ impl ConsumerGroup {
     }
 
     /// Checks the member that an OffsetFetch names.
-    pub fn may_fetch(&self, claim: &MemberClaim) -> Result<(), Refusal> {
+    pub(crate) fn may_fetch(&self, claim: &MemberClaim) -> Result<(), Refusal> {
         let member = self.member(&claim.member, None)?;
         if claim.generation == member.epoch { Ok(()) } else { Err(stale(member)) }
     }
 
     /// Whether the claim is that of a member of the consumer protocol.
-    pub fn has_member_epoch(&self, claim: &MemberClaim) -> bool {
+    pub(crate) fn has_member_epoch(&self, claim: &MemberClaim) -> bool {
         self.members.get(&claim.member).is_some_and(|member| !member.is_classic())
     }
 
@@ -43,7 +47,7 @@ impl ConsumerGroup {
 
     /// Whether a committed offset has expired. Unlike in Kafka, an empty group's retention starts when its last member
     /// left, so a short stop does not cost the offsets of quiet partitions.
-    pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
+    pub(crate) fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         let from_ms = if self.is_empty() { offset.committed_ms.max(self.empty_since_ms) } else { offset.committed_ms };
         now.wall_ms >= offset.expires_ms.unwrap_or_else(|| from_ms.saturating_add(retention_ms))
             && !self.members.values().any(|member| member.subscribed.covers(topic))

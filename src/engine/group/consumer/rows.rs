@@ -49,7 +49,7 @@ impl ConsumerGroup {
 
     /// Returns the member rows to write (`Some`) or delete (`None`) when `before` becomes `after`. Either is `None` if
     /// the group is not of this type then.
-    pub fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> Vec<(MemberId, Option<Vec<u8>>)> {
+    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> Vec<(MemberId, Option<Vec<u8>>)> {
         let mut rows = Vec::new();
         let epoch = after.map(Self::epoch);
         if before.map(Self::epoch) != epoch {
@@ -65,7 +65,7 @@ impl ConsumerGroup {
     }
 
     /// Restores a group with fresh timers. Returns `None` if no head fits `row`, which is then a classic group.
-    pub fn from_rows(row: &GroupRow, members: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
+    pub(crate) fn from_rows(row: &GroupRow, members: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
         let RowState::Empty { since_ms } = row.state else { return None };
         if !members.contains(&MemberRow(Content::Head { epoch: row.generation })) {
             return None;

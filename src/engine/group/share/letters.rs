@@ -61,7 +61,7 @@ impl LetterConfig {
     }
 }
 
-pub fn takes_letters(topic: &Topic) -> bool {
+pub(crate) fn takes_letters(topic: &Topic) -> bool {
     topic.settings.get(ENABLE_CONFIG).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
 }
 

@@ -144,7 +144,7 @@ impl ShareGroup {
     }
 
     /// Returns the wall-clock time since which the group has had no members. It is not before the last startup.
-    pub fn empty_since_ms(&self) -> Option<i64> {
+    pub(crate) fn empty_since_ms(&self) -> Option<i64> {
         self.is_empty().then_some(self.left_wall_ms)
     }
 
@@ -254,7 +254,7 @@ impl ShareGroup {
     }
 
     /// Describes it in the terms of a classic group. No member owns a partition.
-    pub fn describe_as_classic(&self) -> GroupDescription {
+    pub(crate) fn describe_as_classic(&self) -> GroupDescription {
         let describe = |member: &ShareMember| MemberDescription {
             member: member.id.clone(),
             instance: None,

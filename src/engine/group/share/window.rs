@@ -174,18 +174,18 @@ impl Window {
         self.runs.keys().next().copied().unwrap_or(self.end)
     }
 
-    pub fn stored_wall_ms(&self) -> i64 {
+    pub(crate) fn stored_wall_ms(&self) -> i64 {
         self.at_wall_ms
     }
 
     /// Counts the runs beyond the few that any window may have. Markers between records add to them, and so do records
     /// that are acknowledged out of order.
-    pub fn fragments(&self) -> usize {
+    pub(crate) fn fragments(&self) -> usize {
         self.fragments_with(0)
     }
 
     /// Returns what [`Self::fragments`] would be with `more` runs.
-    pub fn fragments_with(&self, more: usize) -> usize {
+    pub(crate) fn fragments_with(&self, more: usize) -> usize {
         self.runs.len().saturating_add(more).saturating_sub(FREE_RUNS)
     }
 
@@ -218,7 +218,7 @@ impl Window {
         self.runs.values().filter_map(until).min()
     }
 
-    pub fn has_locks_of(&self, holder: &MemberId) -> bool {
+    pub(crate) fn has_locks_of(&self, holder: &MemberId) -> bool {
         self.runs.values().any(|state| matches!(state, RecordState::Acquired { member, .. } if member == holder))
     }
 
@@ -361,7 +361,7 @@ impl Window {
     }
 
     /// Lets the member's locks time out now. This changes nothing that is stored, so it works on a full disk.
-    pub fn end_locks_of(&mut self, holder: &MemberId, now: Now) {
+    pub(crate) fn end_locks_of(&mut self, holder: &MemberId, now: Now) {
         for state in self.runs.values_mut() {
             if let RecordState::Acquired { member, until_mono_ms, .. } = state
                 && member == holder

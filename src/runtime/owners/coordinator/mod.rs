@@ -304,17 +304,17 @@ impl Coordinator {
     }
 
     /// Returns the store's error text while commits fail because the disk is full.
-    pub fn disk_full_reason(&self) -> Option<&str> {
+    pub(crate) fn disk_full_reason(&self) -> Option<&str> {
         self.disk_full.as_deref()
     }
 
     /// Whether the next commit is expected to wait for no disk.
-    pub fn commits_quickly(&self) -> bool {
+    pub(crate) fn commits_quickly(&self) -> bool {
         self.disk_full.is_none() && !self.store.next_commit_flushes()
     }
 
     /// Whether the message is a Heartbeat that may compute an assignment, as one to a group of the consumer protocol can.
-    pub fn may_assign(&self, message: &CoordinatorMessage) -> bool {
+    pub(crate) fn may_assign(&self, message: &CoordinatorMessage) -> bool {
         let CoordinatorMessage::Request(_, command) = message else { return false };
         let Command::Heartbeat(group, _) = &**command else { return false };
         matches!(self.state.groups.get(group), Some(AnyGroup::Consumer(_)))
@@ -333,7 +333,7 @@ impl Coordinator {
         self.store.wal_bytes()
     }
 
-    pub fn into_store(self) -> Box<dyn CoordinatorStore> {
+    pub(crate) fn into_store(self) -> Box<dyn CoordinatorStore> {
         self.store
     }
 

@@ -188,7 +188,7 @@ impl Damages {
     }
 
     /// Takes over a finding of an earlier run that was stored elsewhere.
-    pub fn record_earlier(&self, part: PartitionId, note: DamageNote) {
+    pub(crate) fn record_earlier(&self, part: PartitionId, note: DamageNote) {
         let mut state = self.state.lock();
         if state.add(part, Finding { note, standing: Standing::Recalled }) {
             state.fall_behind();
@@ -298,7 +298,7 @@ impl Damages {
     }
 
     /// Whether a read that has failed must wait for [`store`](Self::store) before its client hears of it.
-    pub fn awaits_store(&self) -> bool {
+    pub(crate) fn awaits_store(&self) -> bool {
         matches!(self.state.lock().stored, Stored::Awaited | Stored::Writing)
     }
 

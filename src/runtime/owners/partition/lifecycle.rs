@@ -68,7 +68,7 @@ const MAX_OVERTAKEN: usize = 128;
 const ORPHAN: u64 = u64::MAX;
 
 /// Returns the abort marker for a transaction that the coordinator does not know.
-pub fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, MarkerRequest) {
+pub(crate) fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, MarkerRequest) {
     let request = MarkerRequest {
         producer,
         outcome: Outcome::Abort,
@@ -131,7 +131,7 @@ impl Lifecycle {
 
     /// Keeps the partition out of service until these markers are written.
     #[must_use]
-    pub fn with_pending_markers(mut self, backlog: Vec<(u64, MarkerRequest)>) -> Self {
+    pub(crate) fn with_pending_markers(mut self, backlog: Vec<(u64, MarkerRequest)>) -> Self {
         if let (false, LifecycleState::Loaded(owner)) = (backlog.is_empty(), &self.state) {
             // Operators can still see which transaction blocks readers.
             self.shared.publish(Published { availability: Availability::Unloaded, log_start: -1, ..owner.view() });
@@ -142,7 +142,7 @@ impl Lifecycle {
 
     /// Sets the transactions that the log is compared with, once it is open and its pending markers are written.
     #[must_use]
-    pub fn with_known_open(mut self, known: Vec<Producer>) -> Self {
+    pub(crate) fn with_known_open(mut self, known: Vec<Producer>) -> Self {
         self.known_open = Some(known);
         self
     }
@@ -217,7 +217,7 @@ impl Lifecycle {
 
     /// Does what a `Seal` would, if that takes no turn and no wait for the disk. Returns an offset above all records of
     /// the transaction. `queued` must be all messages that were sent to the partition and are not handled yet.
-    pub fn try_seal(&mut self, queued: &[PartitionMessage], producer_id: i64, number: u64) -> Option<Offset> {
+    pub(crate) fn try_seal(&mut self, queued: &[PartitionMessage], producer_id: i64, number: u64) -> Option<Offset> {
         let may_overtake =
             queued.len() <= MAX_OVERTAKEN && queued.iter().all(|message| message.may_follow_seal_of(producer_id));
         let is_idle = may_overtake && self.seals.is_empty() && !self.waits_for_space();
@@ -245,7 +245,7 @@ impl Lifecycle {
         }
     }
 
-    pub fn damaged_row(&self) -> Option<PartitionRow> {
+    pub(crate) fn damaged_row(&self) -> Option<PartitionRow> {
         match &self.state {
             LifecycleState::Damaged(_, source) => Some(source.row),
             LifecycleState::Unloaded(_) | LifecycleState::Loaded(_) | LifecycleState::Gone => None,
@@ -497,7 +497,7 @@ impl Lifecycle {
 
     /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that
     /// have a file open can finish.
-    pub fn drop_files(&mut self) {
+    pub(crate) fn drop_files(&mut self) {
         self.reread = None;
         if let LifecycleState::Loaded(owner) = &mut self.state {
             self.unanswered = owner.take_postponed();
@@ -528,7 +528,7 @@ pub enum MarkerWrite {
 }
 
 /// Reads from a turn's outgoing messages whether its markers were written.
-pub fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
+pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
     let failed = |outgoing: &Outgoing| {
         matches!(
             outgoing,

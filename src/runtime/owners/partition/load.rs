@@ -257,7 +257,7 @@ impl PartitionSource {
 }
 
 impl PartitionOwner {
-    pub fn into_source(self) -> PartitionSource {
+    pub(crate) fn into_source(self) -> PartitionSource {
         self.source
     }
 

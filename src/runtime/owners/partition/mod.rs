@@ -6,7 +6,7 @@
 mod compact;
 pub mod lifecycle;
 pub mod load;
-pub mod ownerless;
+pub(crate) mod ownerless;
 pub mod producer_count;
 pub mod published;
 pub mod readable;
@@ -62,7 +62,7 @@ pub struct PartitionSettings {
 }
 
 /// A turn is light, and may run in a round, if it appends no more than this.
-pub const LIGHT_BYTES: usize = 64 << 10;
+pub(crate) const LIGHT_BYTES: usize = 64 << 10;
 
 /// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:
 ///
@@ -165,7 +165,7 @@ impl PartitionOwner {
     }
 
     /// Flushes the appends that no pending flush covers. With relaxed durability, that is all of them.
-    pub fn sync_written(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn sync_written(&mut self) -> Result<(), StoreError> {
         match self.log.take_unsynced() {
             Some(job) => {
                 job.run()?;
@@ -196,7 +196,7 @@ impl PartitionOwner {
 
     /// Whether all records of the producer's open transaction are on disk.
     #[cfg(any(test, feature = "testing"))]
-    pub fn has_flushed(&self, producer: oncelog_engine::Producer) -> bool {
+    pub(crate) fn has_flushed(&self, producer: oncelog_engine::Producer) -> bool {
         self.engine.is_transaction_below(producer.id, self.shared.synced_end())
     }
 

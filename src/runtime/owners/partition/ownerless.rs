@@ -6,7 +6,7 @@ use super::turn::{SEALED_DAMAGED, seal_report};
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
 
 /// Replies for a deleted partition. It counts as sealed and needs no marker.
-pub fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
+pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     reply_without_owner(part, message, Refusal::UnknownTopicOrPartition, SealState::Gone, MarkerStatus::Gone)
 }
 

@@ -10,13 +10,13 @@ const PRODUCER_BYTES: usize = 1 << 10;
 const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
 
 /// The interval between checks for idle producers.
-pub fn expiry_interval_ms(configured_ms: i64, is_at_limit: bool) -> i64 {
+pub(crate) fn expiry_interval_ms(configured_ms: i64, is_at_limit: bool) -> i64 {
     if is_at_limit { configured_ms.min(EXPIRY_AT_LIMIT_MS) } else { configured_ms }
 }
 
 /// Whether the total leaves no room for more transactional producers. They may go a quarter beyond the limit, so that
 /// idempotent ones cannot shut them out.
-pub fn excludes_transactions(total: &AtomicUsize, state_bytes: usize) -> bool {
+pub(crate) fn excludes_transactions(total: &AtomicUsize, state_bytes: usize) -> bool {
     total.load(Ordering::Relaxed).saturating_mul(PRODUCER_BYTES) >= state_bytes.saturating_add(state_bytes / 4)
 }
 

@@ -141,7 +141,7 @@ impl SharedPartition {
         self.is_retired.load(Ordering::Acquire)
     }
 
-    pub fn set_reader(&self, reader: LogReader) {
+    pub(crate) fn set_reader(&self, reader: LogReader) {
         *self.reader.lock() = Some(reader);
     }
 
@@ -183,7 +183,7 @@ impl SharedPartition {
     }
 
     /// Publishes a stored log start, which no later view moves back. The last stable offset is never below it (T-541).
-    pub fn move_log_start(&self, log_start: Offset) {
+    pub(crate) fn move_log_start(&self, log_start: Offset) {
         self.published.send_if_modified(|now| {
             let moves = now.availability == Availability::Open && now.log_start < log_start;
             if moves {
@@ -194,7 +194,7 @@ impl SharedPartition {
     }
 
     /// Returns the offset below which the log is as safe as `durability` requires.
-    pub fn synced_end(&self) -> Offset {
+    pub(crate) fn synced_end(&self) -> Offset {
         Offset::try_from(self.flush_queue.position()).unwrap_or(0)
     }
 }

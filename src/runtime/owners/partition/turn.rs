@@ -138,7 +138,7 @@ impl PartitionOwner {
     }
 
     /// Runs a turn and flushes it at once. Recovery uses this before the partition is served.
-    pub fn turn_to_disk(
+    pub(crate) fn turn_to_disk(
         &mut self,
         messages: Vec<PartitionMessage>,
         phase: Phase,

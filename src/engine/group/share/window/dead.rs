@@ -100,12 +100,12 @@ impl Window {
         self.given_up.pending_batch.as_ref()
     }
 
-    pub fn set_pending_batch(&mut self, pending_batch: Option<PendingBatch>) {
+    pub(crate) fn set_pending_batch(&mut self, pending_batch: Option<PendingBatch>) {
         Arc::make_mut(&mut self.given_up).pending_batch = pending_batch;
     }
 
     /// Whether all of these records are given up and not done.
-    pub fn has_dead(&self, runs: &[DeadRun]) -> bool {
+    pub(crate) fn has_dead(&self, runs: &[DeadRun]) -> bool {
         let mut dead = self.dead().peekable();
         runs.iter().all(|wanted| {
             while dead.next_if(|run| run.offsets.end < wanted.offsets.end).is_some() {}
@@ -114,7 +114,7 @@ impl Window {
     }
 
     /// Makes records that were given up done.
-    pub fn bury(&mut self, runs: &[DeadRun], fate: Fate) {
+    pub(crate) fn bury(&mut self, runs: &[DeadRun], fate: Fate) {
         for run in runs {
             for (offsets, state) in self.cut_out(run.offsets.clone()) {
                 if matches!(state, RecordState::Dead { .. }) {
