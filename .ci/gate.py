@@ -65,10 +65,7 @@ def readme_test() -> str:
 
 QUICK, LANDING, FULL = Tier
 # With --workspace, every command selects the same features, so no source is compiled twice for the same purpose.
-BROKER = "--locked --workspace --exclude oncelog-sim"
-# The simulator compiles the broker's sources but not their unit tests, so --all-targets cannot be used with it.
-SIMULATOR = "--locked --workspace --bin oncelog-sim --test sim"
-ONE_TEST = "--locked --workspace --test"
+ALL = "--locked --workspace"
 # A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
 BUILT = f'ONCELOG_BINARY="{TARGET}/debug/oncelog"'
 RELEASE = f'"{TARGET}/release/oncelog"'
@@ -81,35 +78,43 @@ FLIPS = f'FLIP_TRIES=1000 FLIP_PROGRAM="{TARGET}/release/oncelog"'
 PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat openssl"
 VALGRIND = ". conformance/lib/install.sh && packages valgrind"
 TOOLS = ("tools",)
+TESTS = ("build", "test-build")
+# Most tests wait for a broker, so one more runs than there are cores.
+THREADS = f"RUST_TEST_THREADS={CORES + 1}"
+DOCS = f'RUSTDOCFLAGS="-D warnings" cargo doc {ALL} --no-deps --document-private-items --keep-going'
 CONSOLE = ("build", "console-units")
 # These tests repeat kills, damage or transactions many times, and take as long as all others together.
 NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip exhausted::"
+SHORT = f"--lib --bins --test it -- {NOT_LONG}"
 # Only the brokers within a test's own process can be put into cluster mode.
-IN_PROCESS = f"--test-threads {CORES + 1} {NOT_LONG} --skip cluster::"
-TESTS_IN_CLUSTER = f"ONCELOG_TEST_CLUSTER=1 cargo test {BROKER} --test it -- {IN_PROCESS}"
+IN_PROCESS = f"{NOT_LONG} --skip cluster::"
+TESTS_IN_CLUSTER = f"{THREADS} ONCELOG_TEST_CLUSTER=1 cargo test {ALL} --test it -- {IN_PROCESS}"
 # These take long, and what they check hardly depends on where the data is stored.
 MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
 OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
 
-# Earlier steps start first, so the long ones stand before the short ones of their tier.
+# Earlier steps start first: the cheapest checks, then the programs, and then the long steps before the short ones. Tests
+# and lints are compiled while the first suites run.
 STEPS = [
     Step("tools", QUICK, 0, f"if command -v dpkg; then {PACKAGES}; fi", ()),
     Step("servers", LANDING, 0, "conformance/back-ends/install", TOOLS),
-    Step("build", QUICK, CORES, f"cargo build {BROKER} --bins --tests --examples", TOOLS),
-    Step("lints", QUICK, CORES, f"cargo clippy {BROKER} --all-targets -- -D warnings", TOOLS),
-    Step("sim-lints", LANDING, CORES, f"cargo clippy {SIMULATOR} -- -D warnings", TOOLS),
-    Step("sim-build", LANDING, CORES, f"cargo build {SIMULATOR}"),
+    Step("tidy", QUICK, 1, "cargo test --locked -p oncelog-tidy", TOOLS),
     Step("format", QUICK, 0.5, "cargo fmt --all --check", ()),
-    Step("script-lints", QUICK, 0.5, ".ci/lint-scripts", TOOLS),
+    Step("script-lints", QUICK, 0.25, ".ci/lint-scripts", TOOLS),
+    Step("build", QUICK, CORES, f"cargo build {ALL} --bins --examples", TOOLS),
     Step("console-units", LANDING, 0.5, "tests/console/run types lint unit", TOOLS),
     Step("dockerfile", LANDING, 0.5, "conformance/run docker check", TOOLS),
+    Step("workflows", LANDING, 0.25, ".ci/tool actionlint actionlint", ()),
     Step("dependencies", LANDING, 0.5, f".ci/tool cargo-deny {DENY}", ()),
-    Step("short-tests", QUICK, CORES, f"cargo test {BROKER} -- --test-threads {CORES + 1} {NOT_LONG}", part_of="tests"),
-    Step("tests", LANDING, 1.5, readme_test(), ("sim-build",)),
+    Step("test-build", QUICK, CORES, f"cargo build {ALL} --tests"),
+    Step("lints", QUICK, CORES, f"cargo clippy {ALL} --all-targets --keep-going -- -D warnings", TOOLS),
+    Step("docs", LANDING, CORES, DOCS, TOOLS),
+    Step("short-tests", QUICK, CORES, f"{THREADS} cargo test {ALL} --no-fail-fast {SHORT}", TESTS, part_of="tests"),
+    Step("tests", LANDING, 1.5, f"{THREADS} {readme_test()}", TESTS),
     Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS),
-    Step("cluster-tests", LANDING, 1.25, f"{TESTS_IN_CLUSTER} {MOSTLY_STATELESS}", part_of="all-cluster-tests"),
+    Step("cluster-tests", LANDING, 1.25, f"{TESTS_IN_CLUSTER} {MOSTLY_STATELESS}", TESTS, "all-cluster-tests"),
     Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", SERVERS),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
     Step("secure-clients", LANDING, 0.5, f"{SUITE} clients --debug --secure --short security snippets franz-go"),
@@ -126,10 +131,10 @@ STEPS = [
     Step("chart", LANDING, 1, f"{SUITE} chart"),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
     Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
-    Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000', ("sim-build",)),
-    Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000', ("sim-build",)),
+    Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000'),
+    Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000'),
     Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
-    Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {BROKER} --test it -- {OF_COMMANDS}"),
+    Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}"),
     Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual"),
@@ -139,15 +144,15 @@ STEPS = [
     Step("capacity", FULL, ALONE, f"{RELEASED} conformance/run capacity", ("build", "release", "servers")),
     Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
     Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
-    Step("flips", FULL, 1.5, f"{FLIPS} cargo test {BROKER} --test it flips -- --nocapture", ("build", "release")),
+    Step("flips", FULL, 1.5, f"{FLIPS} cargo test {ALL} --test it flips -- --nocapture", ("build", "release")),
     Step("limits", FULL, 1.5, f"{RELEASED} conformance/run limits", ("build", "release")),
     Step("budget", FULL, ALONE, f"{VALGRIND} && {BENCH} budget {RELEASE}", ("build", "release")),
     Step("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
     Step("static", FULL, CORES, "packaging/check", TOOLS),
     Step("upgrade", FULL, 1.5, f"{SUITE} upgrade", SERVERS),
     Step("fuzz", FULL, CORES, "tests/fuzz/run"),
-    Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep', ("sim-build",)),
-    Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ONE_TEST} sim write_points", ("sim-build",)),
+    Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep'),
+    Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
     Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),

@@ -5,7 +5,6 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot read the tree has failed")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
 
 const ASYNC: [&str; 2] = ["async ", ".await"];
@@ -73,14 +72,28 @@ const SHARED_FILES: &[(&str, &str)] = &[
     ("AlterUserScramCredentials", "scram_credentials"),
 ];
 
+/// All paths here are relative to the repository, but Cargo starts a test in its package.
+fn enter_repository() {
+    std::env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).unwrap();
+}
+
+fn read_to_string(path: impl AsRef<Path>) -> std::io::Result<String> {
+    enter_repository();
+    std::fs::read_to_string(path)
+}
+
 /// Every file under `dir`, in order. Build output and hidden folders are passed over.
 fn files(dir: &Path) -> Vec<PathBuf> {
-    let entries = read_dir(dir).unwrap();
+    enter_repository();
+    let entries = std::fs::read_dir(dir).unwrap();
     let mut found = Vec::new();
     for path in entries.map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()) {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() {
-            if name != "target" && name != "node_modules" && (!name.starts_with('.') || name == ".ci") {
+            if name != "target"
+                && name != "node_modules"
+                && (!name.starts_with('.') || [".ci", ".github"].contains(&name.as_str()))
+            {
                 found.extend(files(&path));
             }
         } else if name != ".git" {
