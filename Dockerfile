@@ -29,9 +29,9 @@ ARG REVISION=unknown
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     target="$(uname -m)-unknown-linux-${LIBC}" \
-    && export ONCELOG_REVISION="${REVISION}" CARGO_PROFILE_RELEASE_STRIP=symbols RUSTFLAGS="-C target-feature=+crt-static" \
-    && cargo auditable build --quiet --locked --release --bin oncelog --target "${target}" \
-    && docker/rootfs "target/${target}/release/oncelog" /rootfs
+    && export ONCELOG_REVISION="${REVISION}" CARGO_PROFILE_DIST_STRIP=symbols RUSTFLAGS="-C target-feature=+crt-static" \
+    && cargo auditable build --quiet --locked --profile dist --bin oncelog --target "${target}" \
+    && docker/rootfs "target/${target}/dist/oncelog" /rootfs
 
 FROM build AS build-shell
 # hadolint ignore=DL3008
