@@ -130,8 +130,18 @@ fn run() -> Result<(), Failure> {
         Command::Verify(args) => Ok(verify::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
         Command::Repair(args) => Ok(repair::run(&args, &data_dir(args.dir.as_deref(), &flags)?, &mut io::stdout())?),
         Command::Completions(args) => Ok(io::stdout().write_all(&args.script())?),
-        Command::Version => Ok(writeln!(io::stdout(), "oncelog {}", env!("CARGO_PKG_VERSION"))?),
+        Command::Version => print(Ok(version())),
         Command::Help(text) => Ok(io::stdout().write_all(text.as_bytes())?),
+    }
+}
+
+/// Between releases many programs have one version, and only the commit tells them apart.
+fn version() -> String {
+    let version = env!("CARGO_PKG_VERSION");
+    if version.ends_with("-dev") {
+        format!("oncelog {version} ({})\n", BUILD.revision)
+    } else {
+        format!("oncelog {version}\n")
     }
 }
 

@@ -319,6 +319,32 @@ fn the_word_check_sees_what_it_should() {
     }
 }
 
+/// Otherwise two different programs could call themselves the same release.
+#[test]
+fn only_the_commit_of_a_release_has_its_version() {
+    let version = env!("CARGO_PKG_VERSION");
+    let changelog = read_to_string("CHANGELOG.md").unwrap();
+    let entries: Vec<&str> = changelog.lines().filter_map(|line| line.strip_prefix("## ")).collect();
+    if let Some(next) = version.strip_suffix("-dev") {
+        assert_eq!(
+            entries.first(),
+            Some(&"Unreleased"),
+            "CHANGELOG.md must begin with the changes since the last release"
+        );
+        assert!(!entries.contains(&next), "{next} is released: raise the version in Cargo.toml");
+        return;
+    }
+    assert_eq!(entries.first(), Some(&version), "between releases, the version in Cargo.toml must end in -dev");
+    let git = |name: &str| {
+        let output = std::process::Command::new("git").args(["rev-parse", "--quiet", "--verify", name]).output();
+        output.ok().filter(|output| output.status.success()).map(|output| output.stdout)
+    };
+    // The tag comes after the checks, and a source archive has no history.
+    if let Some(tagged) = git(&format!("v{version}^{{commit}}")) {
+        assert_eq!(git("HEAD"), Some(tagged), "{version} is released: set the next version, with -dev");
+    }
+}
+
 #[test]
 fn the_chart_and_the_image_have_the_programs_version() {
     let mut wrong = Vec::new();

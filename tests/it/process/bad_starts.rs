@@ -119,7 +119,9 @@ fn commands_that_end_by_themselves() {
         assert!(line(key).contains(value) && line(key).contains(origin), "{key}: {:?}", line(key));
     }
     let version = run(oncelog(dir.path()).arg("--version"));
-    assert_eq!((version.code, version.stdout), (Some(0), format!("oncelog {}\n", env!("CARGO_PKG_VERSION"))));
+    let number = env!("CARGO_PKG_VERSION");
+    let commit = if number.ends_with("-dev") { concat!(" (", env!("BUILT_FROM_REVISION"), ")") } else { "" };
+    assert_eq!((version.code, version.stdout), (Some(0), format!("oncelog {number}{commit}\n")));
     let told = run(oncelog(dir.path()).arg("--help"));
     assert!(told.code == Some(0) && told.stdout.contains("Usage: oncelog"), "{told:?}");
     assert!(!dir.path().join("data").exists(), "nothing was touched");
