@@ -34,7 +34,7 @@ def command(program: pathlib.Path, *words: str | pathlib.Path, environment: Mapp
 
 
 def is_first_release(program: pathlib.Path) -> bool:
-    """Both earlier releases print the same version. The first has no journal, compaction, backups or console."""
+    """The first releases print the same version. The very first has no journal, compaction, backups or console."""
     return "storage.journal_bytes" not in command(program, "config")
 
 
