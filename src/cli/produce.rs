@@ -159,7 +159,7 @@ impl Writer<'_> {
             sent
         })
         .await?;
-        self.written = self.written + records.len();
+        self.written += records.len();
         self.in_doubt = 0;
         Ok(())
     }

@@ -248,8 +248,8 @@ impl Run<'_> {
             Letter { offset, written_ms: record.timestamp, topic_id: header(TOPIC_ID_HEADER).map(str::to_owned), copy };
         self.pass.0 += 1;
         self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
-        self.taken = self.taken + 1;
-        self.letter_bytes = self.letter_bytes + record.size;
+        self.taken += 1;
+        self.letter_bytes += record.size;
         Some(())
     }
 

@@ -253,7 +253,7 @@ impl Written {
             let (block, rest) = bytes.split_at(bytes.len().min(block_bytes - filled));
             let before = if filled == 0 { None } else { self.sums.pop() };
             self.sums.push(crc32c::crc32c_append(before.unwrap_or(0), block));
-            self.length = self.length + block.len();
+            self.length += block.len();
             bytes = rest;
         }
     }

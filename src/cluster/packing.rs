@@ -53,8 +53,8 @@ pub(super) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<O
     let mut moved = 0;
     let is_due = |(_, (used, size)): &(ObjectName, (u64, u64))| {
         let is_due = waste > allowed && moved < REPACKED_OBJECTS * sizes.object_bytes;
-        waste = waste - size.saturating_sub(*used);
-        moved = moved + used;
+        waste -= size.saturating_sub(*used);
+        moved += used;
         is_due
     };
     objects.into_iter().take_while(is_due).map(|(name, _)| name).collect()

@@ -1,7 +1,7 @@
 //! The mark on data that a restore may have taken back in time.
 //!
 //! Clients that lived through the restore have been told things that the data no longer has. A startup that finds the mark
-//! fences them (`runtime/restored.rs`), and removes it before it serves anybody. The mark is an empty directory, because
+//! fences them (`runtime/recovery/restored.rs`), and removes it before it serves anybody. The mark is an empty directory, because
 //! a cluster replicates directories, but no top-level files.
 
 use std::io::ErrorKind;

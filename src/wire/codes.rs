@@ -15,7 +15,6 @@ pub const UNKNOWN_SERVER_ERROR: i16 = -1;
 pub const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 
 /// Returns Kafka's code for a refusal. Responses use [`code_for`], which adapts it to the API and version.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each refusal")]
 pub const fn code(refusal: Refusal) -> i16 {
     match refusal {
         Refusal::OffsetOutOfRange => 1,

@@ -77,7 +77,6 @@ macro_rules! check_all {
 }
 
 #[test]
-#[expect(clippy::too_many_lines, reason = "a line for each request")]
 fn the_schema_is_what_another_codec_says() {
     let schema = Schema::built_in().unwrap();
     check_all!(schema;

@@ -1,7 +1,7 @@
 //! EndTxn commits or aborts a transaction (T-251 to T-260).
 //!
 //! `Broker::end_txn` passes the request to the coordinator, which seals the partitions, stores the decision and has the
-//! markers written. `runtime/coordinator/end_txn.rs` describes those steps.
+//! markers written. `runtime/owners/coordinator/end_txn.rs` describes those steps.
 
 use oncelog_engine::Outcome;
 use oncelog_wire::transactions::EndTxn;

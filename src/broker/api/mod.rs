@@ -200,7 +200,6 @@ async fn respond(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandlerResult 
     large_responses::hold(ctx, call, handled, reserved).await
 }
 
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
     match call.api {
         Api::Produce => produce::handle(ctx, call).await,

@@ -5,7 +5,7 @@
 //! the socket whether the client is still there. A request that has not waited costs no system call.
 //!
 //! The end of the stream cannot arrive while the receive buffer is full, or through a proxy that has stalled.
-//! `runtime/aborts.rs` therefore protects transactions without relying on it.
+//! `runtime/broker/aborts.rs` therefore protects transactions without relying on it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{OnceLock, Weak};

@@ -56,7 +56,6 @@ macro_rules! top_level {
 
 /// Returns `None` for the security APIs, disabled features, some APIs that only admin tools use, and those that
 /// describe the broker.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 fn builder(api: Api) -> Option<BuildResponse> {
     let build: BuildResponse = match api {
         Api::Produce => records::produce,

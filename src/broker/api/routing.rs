@@ -31,7 +31,6 @@ pub(crate) enum Route {
     Lookup,
 }
 
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(crate) const fn route(api: Api) -> Route {
     match api {
         Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => Route::Local,

@@ -88,7 +88,7 @@ impl SentAway {
             self.spared = Some((mono_ms, doubled.unwrap_or(SPARED_MS)));
             return false;
         }
-        self.bits = self.bits | bits;
+        self.bits |= bits;
         self.sent_mono_ms = mono_ms;
         self.witness = parts.iter().max_by_key(|it| it.has_records).map(|it| (it.part, it.offset));
         true

@@ -18,7 +18,7 @@ pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
 /// Returns the swaps that sort the positions below `count`.
 fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
     let mut sources: Vec<usize> = (0..count).collect();
-    let mut swaps: _ = Vec::new();
+    let mut swaps = Vec::new();
     sources.sort_by(|one, other| compare(*one, *other));
     for first in 0..count {
         // A position that has its item becomes its own source, so each cycle is walked once.

@@ -1,11 +1,11 @@
-//! The rules for committing or aborting a transaction, which `runtime/coordinator/end_txn.rs` applies.
+//! The rules for committing or aborting a transaction, which `runtime/owners/coordinator/end_txn.rs` applies.
 //!
 //! A transaction commits if three conditions hold, in this order:
 //!
 //! 1. [`check_end`]: the EndTxn has the current producer id and epoch, and a transaction is open. Version 5
 //!    uses [`check_end_by_epoch`].
 //! 2. Every partition is sealed, the records are durable, and no timeout, new producer or operator has requested an
-//!    abort meanwhile. This involves waiting, so it is `ready_decision` in `runtime/coordinator/end_txn.rs`.
+//!    abort meanwhile. This involves waiting, so it is `ready_decision` in `runtime/owners/coordinator/end_txn.rs`.
 //! 3. [`end`]: the same transaction is still open. Every commit and abort passes through this function.
 //!
 //! The decision is stored in one commit with its [`PendingMarkers`]. That row drives the remaining work, both before

@@ -109,7 +109,6 @@ const fn shape(fields: &'static [Field]) -> Shape {
 }
 
 /// The shape of an API's request body.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub const fn of(api: Api) -> &'static Shape {
     match api {
         Api::Produce => &PRODUCE,

@@ -24,7 +24,6 @@ fn decode_as<T: Decodable + Encodable>(version: i16, body: &Bytes) -> Result<Dec
 }
 
 /// The independent codec that `api` decodes with.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
     if earlier::is_rewritten(api, version) {
         // The codec must read all of the rewritten body, which then stands for the original one.
@@ -332,7 +331,6 @@ fn small_elements_do_not_multiply_into_much_memory() {
 
 /// The guard charges at least the size of the decoded element.
 #[test]
-#[expect(clippy::too_many_lines, reason = "a list: one line for each struct")]
 fn decoded_elements_take_no_more_than_they_are_charged() {
     macro_rules! structs {
         ($($module:ident :: $name:ident),+ $(,)?) => {$(

@@ -34,7 +34,6 @@ pub(super) enum Weak {
 }
 
 /// A body in which every field is empty or has its default value.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
     match api {
         Api::InitProducerId if version == 6 => [default_body(api, 5).as_slice(), &[0, 0]].concat(),
@@ -130,7 +129,6 @@ fn encoded<R: Encodable + Default>(version: i16) -> Vec<u8> {
 }
 
 /// Returns the position where a false length does the most harm in this version.
-#[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
     let text: &[u8] = if api.is_flexible(version) { &[1] } else { &[0, 0] };
     let null: &[u8] = if api.is_flexible(version) { &[0] } else { &[0xff, 0xff] };

@@ -20,7 +20,7 @@
 //!    `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
 //! 4. **Write markers.** `send_markers` adds them to the turn. `GroupCommit::commit` queues the decision in the journal
 //!    before it releases them to `PartitionOwner::write_marker`, so one flush normally covers both. Readers then see
-//!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery.rs`
+//!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery/mod.rs`
 //!    writes the markers that are still pending.
 //! 5. **Complete and reply.** `complete_decisions` frees the id and publishes the offsets. `reply_to_waiting` sends the
 //!    reply, which `Router::deliver` hands to `Broker::end_txn`. The next decision's commit removes the list of markers.
@@ -512,12 +512,12 @@ impl Coordinator {
                     // decision only from partitions that are stored as transactional.
                     let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
                     turn.held.push(send(part, message));
-                } else {
-                    if is_wide {
-                        turn.background.insert(part);
-                    }
-                    turn.markers.entry(part).or_insert_with(|| Vec::with_capacity(4)).push((decision_id, request));
+                    continue;
                 }
+                if is_wide {
+                    turn.background.insert(part);
+                }
+                turn.markers.entry(part).or_insert_with(|| Vec::with_capacity(4)).push((decision_id, request));
             }
             self.state.set_due_markers_requested(decision_id, now);
         }
