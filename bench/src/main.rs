@@ -1,6 +1,7 @@
 //! Measures the startup time, memory use and transaction speed of a broker process from a client on loopback.
 //! It prints the results. Only `budget` asserts limits, and those are on counts.
 //!
+//! ```text
 //! usage: bench [PROGRAM]
 //!        bench costs [--only start,counts,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
 //!                                        time, flushes and CPU of a transaction under several loads; about 2 minutes
@@ -19,6 +20,7 @@
 //!        bench cluster [--only speed,volume,garbage,journal] [--gigabytes N] [--minutes N] [--rounds N] [PROGRAM]
 //!                                        cluster mode beside a single node, with much data, and over time
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
+//! ```
 //!
 //! The counts and the budget need Valgrind, and `cluster` needs what `conformance/back-ends/install` installs.
 //!

@@ -5,9 +5,9 @@
 //!    certificates and token keys, so that a mistake in them is reported before a long recovery. If the directory
 //!    is empty, the ports open now.
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
-//! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
+//! 4. **Replay the journal** (`journal::start`), which restores the commits and appends that were durable only there.
 //! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
-//! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, all
+//! 6. **Recover the partitions** (`PartitionRecovery::run`). After the files of deleted topics are removed, all
 //!    clients are fenced if the data was restored, and the logs that may hold unfinished transactions are opened.
 //!    Pending markers are written, orphans are aborted and grants are restored. The changed rows are flushed last.
 //!    Every other partition is opened at its first use. Damage that an earlier run has found is reported again.

@@ -4,7 +4,6 @@
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
 //!   `fitness.rs` says whether its settings allow that.
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
-//! - [`Uploads`] gathers a leader's bulk appends into objects.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.

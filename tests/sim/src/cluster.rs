@@ -1,6 +1,6 @@
 //! Brokers of one cluster on the back ends in memory: a leader, followers, and deposed leaders that go on.
 //!
-//! The other simulations run their harness on [`Cluster::db`], where every restart is a take-over, and call
+//! The other simulations run their harness on `Cluster::db`, where every restart is a take-over, and call
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
 //! leases, warming and formats. `strictness.rs` tests mixed settings, and `making_way.rs` a leader that lacks the bucket or

@@ -80,7 +80,7 @@ impl CoordinatorSettings {
     }
 }
 
-/// The owner of the coordinator's state. It has no thread of its own: [`inbox::Inbox`] or a test calls
+/// The owner of the coordinator's state. It has no thread of its own: the scheduler's `Inbox` or a test calls
 /// [`turn`](Self::turn).
 ///
 /// This file has the turn, and `dispatch.rs` passes each command on. The other methods are grouped by job:
