@@ -95,7 +95,7 @@ OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: oper
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
 
-# Earlier steps start first: the cheapest checks, then the programs, and then the long steps before the short ones. Tests
+# Earlier steps start first: the cheapest checks, the programs, and then the long steps before the short ones. Tests
 # and lints are compiled while the first suites run.
 STEPS = [
     Step("tools", QUICK, 0, f"if command -v dpkg; then {PACKAGES}; fi", ()),

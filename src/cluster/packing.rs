@@ -83,7 +83,9 @@ pub(super) fn pack(
     bytes: &[u8],
     ranges: impl IntoIterator<Item = Range<u64>>,
 ) -> io::Result<Vec<Piece>> {
-    let small = |count: usize| u32::try_from(count).ok();
+    fn small(count: usize) -> Option<u32> {
+        count.try_into().ok()
+    }
     let mut rest = bytes;
     let piece = |range: Range<u64>| {
         let offset = small(bytes.len() - rest.len())?;

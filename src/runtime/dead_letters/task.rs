@@ -24,11 +24,11 @@ const RETRY: Duration = Duration::from_millis(500);
 /// Writes dead letters until `stop` becomes true. It takes no turn while none is owed.
 pub async fn run(broker: Arc<Broker>, config: Arc<Config>, mut stop: watch::Receiver<bool>) {
     let calls = OnBroker { broker: Arc::clone(&broker), max_batch_bytes: max_batch_bytes(&config) };
-    let mut letter_writer = DeadLetterWriter::new(calls, &config);
+    let mut dead_letter_writer = DeadLetterWriter::new(calls, &config);
     let work = async {
         loop {
             // The coordinator refuses to answer only while the broker stops.
-            let pass = letter_writer.pass().await.unwrap_or_default();
+            let pass = dead_letter_writer.pass().await.unwrap_or_default();
             if let Some(((group, part), refusal)) = pass.failure
                 && let Some(silenced) = admitted(&broker, NOT_WRITTEN)
             {

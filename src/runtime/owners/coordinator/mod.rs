@@ -126,7 +126,7 @@ pub struct Coordinator {
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
     /// The dead-letter writer, while it waits for dead letters.
-    letter_writer: Option<ReplyTo>,
+    dead_letter_writer: Option<ReplyTo>,
     disk_full: Option<String>,
     /// Set during shutdown, when no request may be left waiting.
     stopping: bool,
@@ -227,7 +227,7 @@ impl Coordinator {
             completed: Vec::new(),
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
-            letter_writer: None,
+            dead_letter_writer: None,
             disk_full: None,
             stopping: false,
             faults: None,
@@ -277,8 +277,8 @@ impl Coordinator {
             self.refuse_waiters(&mut turn);
         }
         let woken = self.state.wake_share_fetches(&self.settings.groups);
-        let letter_writer = self.letter_writer.take_if(|_| self.state.owes_letters());
-        turn.held.extend(woken.into_iter().chain(letter_writer).map(|to| Outgoing::Reply(to, Reply::Done)));
+        let dead_letter_writer = self.dead_letter_writer.take_if(|_| self.state.owes_letters());
+        turn.held.extend(woken.into_iter().chain(dead_letter_writer).map(|to| Outgoing::Reply(to, Reply::Done)));
         if self.state.is_sweeping() {
             self.next_upkeep_mono_ms = now.mono_ms;
         }

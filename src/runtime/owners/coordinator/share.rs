@@ -52,7 +52,7 @@ impl Coordinator {
                 }
                 Err(refusal) => effects.reply_result(to, Err(refusal)),
             },
-            ShareCommand::AwaitLetters => self.letter_writer = Some(to),
+            ShareCommand::AwaitLetters => self.dead_letter_writer = Some(to),
             ShareCommand::NextLetters(after) => reply(ShareReply::Owed(state.next_owed(after.as_ref()))),
             ShareCommand::Letters(key, report) => {
                 effects.reply_result(to, state.report_letters(key, report, &mut turn))

@@ -78,7 +78,7 @@ impl BrokerCalls for Counter {
 pub(super) struct Letters {
     pub(super) part: PartitionId,
     counter: Counter,
-    letter_writer: Pin<Box<dyn Future<Output = ()>>>,
+    dead_letter_writer: Pin<Box<dyn Future<Output = ()>>>,
     asked: Option<ReplyTo>,
     /// While it is not calm, some appends get no answer although they are stored.
     pub(super) is_calm: bool,
@@ -94,13 +94,13 @@ impl Letters {
     /// A dead-letter writer as it is after a start.
     pub(super) fn starting(part: PartitionId) -> Self {
         let counter = Counter::default();
-        let mut letter_writer = DeadLetterWriter::new(counter.clone(), &Config::builtin());
+        let mut dead_letter_writer = DeadLetterWriter::new(counter.clone(), &Config::builtin());
         let rounds = async move {
             loop {
-                drop(letter_writer.pass().await);
+                drop(dead_letter_writer.pass().await);
             }
         };
-        Self { part, counter, letter_writer: Box::pin(rounds), asked: None, is_calm: false }
+        Self { part, counter, dead_letter_writer: Box::pin(rounds), asked: None, is_calm: false }
     }
 
     /// Lets the dead-letter writer go on to its next request.
@@ -108,7 +108,7 @@ impl Letters {
         if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
             self.counter.0.borrow_mut().1 = Some(Answer::Reply(harness.take_reply(to)));
         }
-        assert!(self.letter_writer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert!(self.dead_letter_writer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
         let (request, answer) = &mut *self.counter.0.borrow_mut();
         let unanswered = Answer::Reply(Reply::Refused(Refusal::NotLeaderOrFollower));
         match request.take() {
