@@ -110,6 +110,7 @@ impl Replica {
     /// Opens and verifies a checkpoint's copy in `root`.
     pub fn open(root: &Path) -> Result<Self, StoreError> {
         let db = connect(root)?;
+        schema::refuse_newer(&db)?;
         schema::check(&db)?;
         let checksum = Checksum::verify(&db)?.ok_or_else(|| broken("its checksum is missing"))?;
         Ok(Self { db, checksum, has_bad_commit: false })
@@ -190,5 +191,17 @@ impl Replica {
         let rows = self.load()?;
         let starts = self.next_starts(wall_ms)?;
         Ok(Startup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_of_a_newer_release_is_no_damage() {
+        let root = tempfile::tempdir().unwrap();
+        Replica::create(root.path()).unwrap().db.pragma_update(None, "user_version", 99).unwrap();
+        assert!(matches!(Replica::open(root.path()), Err(StoreError::NewerFormat(_))));
     }
 }

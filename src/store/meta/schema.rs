@@ -29,21 +29,34 @@ const MIGRATIONS: &[&str] = &[
      CREATE TABLE owed (seq INTEGER PRIMARY KEY, body BLOB NOT NULL);",
 ];
 
+fn version(db: &Connection) -> Result<i64, StoreError> {
+    db.query_row("PRAGMA user_version", [], |row| row.get(0)).map_err(|error| sql_error("version", &error))
+}
+
+fn unknown_version(version: i64) -> String {
+    format!(
+        "meta.db has version {version} and this release knows {}; start the newer release that wrote it",
+        journal::VERSION
+    )
+}
+
+/// For a copy whose bytes are verified, so that a high version cannot be damage.
+pub(super) fn refuse_newer(db: &Connection) -> Result<(), StoreError> {
+    let version = version(db)?;
+    if version > journal::VERSION { Err(StoreError::NewerFormat(unknown_version(version))) } else { Ok(()) }
+}
+
 /// Returns the number of migrations that have run. Fails with `Damaged` if the file belongs to another program or a
 /// newer release.
 pub(super) fn check(db: &Connection) -> Result<usize, StoreError> {
-    let version: i64 =
-        db.query_row("PRAGMA user_version", [], |row| row.get(0)).map_err(|e| sql_error("version", &e))?;
+    let version = version(db)?;
     let application: i64 =
         db.query_row("PRAGMA application_id", [], |row| row.get(0)).map_err(|e| sql_error("application id", &e))?;
     if version > 0 && application != APPLICATION_ID {
         return Err(StoreError::Damaged("meta.db belongs to another program".to_owned()));
     }
     if !(0..=journal::VERSION).contains(&version) {
-        return Err(StoreError::Damaged(format!(
-            "meta.db has version {version} and this release knows {}; start the newer release that wrote it",
-            journal::VERSION
-        )));
+        return Err(StoreError::Damaged(unknown_version(version)));
     }
     Ok(usize::try_from(version).unwrap_or(usize::MAX))
 }
