@@ -100,6 +100,9 @@ impl Follower {
         if !journal.contains(at)? {
             return Err(missing_checkpoint(&mut *journal, newest)?);
         }
+        if journal.has_several_servers() {
+            check_not_left_behind(&bucket, &mut *journal)?;
+        }
         let damaged = || {
             JoinError::NeedsRestore(format!(
                 "the manifest or the meta.db of checkpoint {} is missing or damaged in the bucket: put it back, or run \
@@ -328,6 +331,22 @@ pub(super) const STALE_BUCKET: &str =
     "the bucket is a stale copy, because it lacks the checkpoint from which the database's journal goes on";
 const WRONG_BUCKET: &str =
     "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
+
+/// A new process cannot tell an old primary from the new one while that is away. If the old one can commit, a claim there would
+/// make a second leader. Only the bucket shows that the journal has gone on elsewhere.
+fn check_not_left_behind(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<(), JoinError> {
+    // The sign is read first, so it is never ahead of a journal that goes on.
+    let Some(sign) = bucket.last_sign()? else { return Ok(()) };
+    let last = journal.bounds()?.last.number;
+    if sign.at.number <= last {
+        return Ok(());
+    }
+    Err(JoinError::NeedsRestore(format!(
+        "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that the new \
+         primary can be reached, and stop the old one. If the database has lost data, run `oncelog cluster restore`",
+        sign.node, sign.at.number
+    )))
+}
 
 /// Says why the journal does not have the bucket's `newest` checkpoint.
 fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {

@@ -39,6 +39,8 @@ pub struct MemJournal {
     is_unaffected: bool,
     /// How many promotions there had been at this connection's last call. Each one breaks it.
     promotions: Option<u32>,
+    /// How many other servers its address names.
+    pub other_servers: usize,
 }
 
 /// Runs before each `append`, so that a test can act while a frame is on its way.
@@ -213,6 +215,10 @@ impl MemJournal {
 }
 
 impl SharedJournal for MemJournal {
+    fn has_several_servers(&self) -> bool {
+        self.other_servers > 0
+    }
+
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
         Ok(self.call()?.identity.clone())
     }

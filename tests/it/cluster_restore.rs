@@ -450,3 +450,28 @@ fn a_restore_judges_the_objects_that_only_the_state_before_a_deletion_has() {
     assert_eq!(dry_run(&back_ends, request).outcome.missing_objects, 1);
     assert_eq!(run(&back_ends, request).unwrap().missing_objects, 1);
 }
+
+#[test]
+fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
+    let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
+    let mut old_primary = broker.back_ends.journal.fork();
+    let mut new_primary = broker.back_ends.journal.clone();
+    assert_eq!(client.create_topic("later", 1), 0);
+    let writer = &broker.running().broker.leadership().unwrap().writer;
+    let mut signer = oncelog_cluster::Signer::new(oncelog_cluster::Pace { checkpoint_interval_ms: 1, lease_ms: 1 });
+    signer.sign(writer, false).unwrap();
+
+    old_primary.other_servers = 1;
+    new_primary.other_servers = 1;
+    let join = |journal| {
+        let dir = TempDir::new().unwrap();
+        let back_ends = MemBackEnds { journal, objects: broker.back_ends.objects.clone() };
+        oncelog_cluster::Follower::join(&back_ends.setup(&dir)).map(drop)
+    };
+    let refused = join(old_primary);
+    assert!(
+        matches!(&refused, Err(oncelog_cluster::JoinError::NeedsRestore(why)) if why.contains("has confirmed frame")),
+        "{refused:?}"
+    );
+    join(new_primary).unwrap();
+}

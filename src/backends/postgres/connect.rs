@@ -71,10 +71,14 @@ impl Connector {
 
     /// Call this before a take-over. The journal may only look silent, because it goes on on another of the hosts.
     pub(super) fn compare_hosts(&mut self) {
-        if self.address.hosts.len() > 1 && self.compared_at.is_none_or(|at| at.elapsed() >= CHECK_PAUSE) {
+        if self.has_several_hosts() && self.compared_at.is_none_or(|at| at.elapsed() >= CHECK_PAUSE) {
             self.choose_again();
             self.compared_at = Some(Instant::now());
         }
+    }
+
+    pub(super) fn has_several_hosts(&self) -> bool {
+        self.address.hosts.len() > 1
     }
 
     pub(super) fn note_frame(&self, number: i64) {

@@ -29,6 +29,10 @@ pub fn metered_objects(inner: Arc<dyn Objects>, metrics: &Arc<Metrics>, clock: &
 }
 
 impl SharedJournal for Metered<Box<dyn SharedJournal>> {
+    fn has_several_servers(&self) -> bool {
+        self.inner.has_several_servers()
+    }
+
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
         self.inner.identity()
     }
