@@ -24,8 +24,8 @@ use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::filter::LevelFilter;
 
-/// The frames mostly wait, so they run side by side. Each has its own servers.
-const FRAMES: [(&str, fn()); 8] = [
+/// The suites mostly wait, so they run side by side. Each has its own servers.
+const SUITES: [(&str, fn()); 8] = [
     ("memory", memory),
     ("folder", objects::folder),
     ("standby", standby::all),
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
             standby::latency();
             ExitCode::SUCCESS
         }
-        names if names.iter().all(|name| FRAMES.iter().any(|frame| frame.0 == *name)) => run_frames(names),
+        names if names.iter().all(|name| SUITES.iter().any(|suite| suite.0 == *name)) => run_suites(names),
         _ => usage(),
     }
 }
@@ -57,14 +57,14 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-fn run_frames(names: &[&str]) -> ExitCode {
+fn run_suites(names: &[&str]) -> ExitCode {
     let folder = TempDir::new().unwrap();
     let log = folder.path().join("log");
     let lines = tracing_subscriber::fmt().with_max_level(LevelFilter::TRACE).with_ansi(false);
     lines.with_writer(File::create(&log).unwrap()).init();
-    let chosen = FRAMES.iter().filter(|(name, _)| names.is_empty() || names.contains(name));
+    let chosen = SUITES.iter().filter(|(name, _)| names.is_empty() || names.contains(name));
     let threads: Vec<_> = chosen
-        .map(|(name, frame)| (name, std::thread::Builder::new().name((*name).to_owned()).spawn(frame).unwrap()))
+        .map(|(name, suite)| (name, std::thread::Builder::new().name((*name).to_owned()).spawn(suite).unwrap()))
         .collect();
     let failed: Vec<_> = threads.into_iter().filter_map(|(name, thread)| thread.join().err().map(|_| name)).collect();
     check("the libraries log no secret, even at trace level", || {
@@ -116,8 +116,8 @@ fn memory() {
 fn check(what: &str, body: impl FnOnce()) {
     let began = now();
     body();
-    let frame = std::thread::current().name().unwrap_or_default().to_owned();
-    println!("ok {:5.1} s  {frame}: {what}", began.elapsed().as_secs_f32());
+    let suite = std::thread::current().name().unwrap_or_default().to_owned();
+    println!("ok {:5.1} s  {suite}: {what}", began.elapsed().as_secs_f32());
 }
 
 fn assert_no_secret(text: &str) {

@@ -88,34 +88,34 @@ pub(super) async fn serve<F, B>(
             (permit, listener.accept().await)
         };
         tokio::select! {
-                    (permit, accepted) = next => match accepted {
-                        Ok((socket, peer)) => {
-                            fails = false;
-                            let Some(counted) = addresses.count(peer.ip(), max_per_address) else {
-                                tracing::debug!(%peer, "an address has too many connections to the {name} port");
-                                continue;
-                            };
-        let route = route.clone();
-        let stop = stop.clone();
-        let tls = tls.clone();
-                            connections.spawn(async move {
-                                match handshake(socket, peer, tls).await {
-                                    Ok((socket, remote)) => connection(socket, move |request| route(request, remote.clone()), stop).await,
-                                    Err(error) => tracing::debug!(%error, %peer, "a TLS handshake failed on the {name} port"),
-                                }
-                                drop((counted, permit));
-                            });
+            (permit, accepted) = next => match accepted {
+                Ok((socket, peer)) => {
+                    fails = false;
+                    let Some(counted) = addresses.count(peer.ip(), max_per_address) else {
+                        tracing::debug!(%peer, "an address has too many connections to the {name} port");
+                        continue;
+                    };
+                    let route = route.clone();
+                    let stop = stop.clone();
+                    let tls = tls.clone();
+                    connections.spawn(async move {
+                        match handshake(socket, peer, tls).await {
+                            Ok((socket, remote)) => connection(socket, move |request| route(request, remote.clone()), stop).await,
+                            Err(error) => tracing::debug!(%error, %peer, "a TLS handshake failed on the {name} port"),
                         }
-                        Err(error) => {
-                            if !std::mem::replace(&mut fails, true) {
-                                tracing::warn!(%error, "the {name} port cannot accept connections");
-                            }
-                            sleep(ACCEPT_PAUSE).await;
-                        }
-                    },
-                    Some(_) = connections.join_next() => {}
-                    () = stopped(&mut stop) => break,
+                        drop((counted, permit));
+                    });
                 }
+                Err(error) => {
+                    if !std::mem::replace(&mut fails, true) {
+                        tracing::warn!(%error, "the {name} port cannot accept connections");
+                    }
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            },
+            Some(_) = connections.join_next() => {}
+            () = stopped(&mut stop) => break,
+        }
     }
     let all_closed = async { while connections.join_next().await.is_some() {} };
     if timeout(SHUTDOWN_GRACE, all_closed).await.is_err() {

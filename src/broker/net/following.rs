@@ -36,7 +36,6 @@ struct Shared {
     config: Arc<Config>,
     metrics: Arc<Metrics>,
     dialer: Arc<Dialer>,
-    /// Those of the follower, which get only Fetch.
     fetch: Arc<FollowerFetch>,
     handlers: OnceLock<Arc<dyn Service>>,
     rounds: Arc<Rounds>,

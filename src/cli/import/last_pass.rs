@@ -10,7 +10,7 @@ use oncelog_engine::{Offset, SortedMap, SortedSet};
 
 use super::failure::Failure;
 use super::passes::{Copier, Depth};
-use super::state::{self, State, listed};
+use super::source_rows::{self, State, listed};
 use super::target::end_of;
 use crate::cli::size;
 
@@ -137,7 +137,7 @@ async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>
     let stored = copier.target.stored()?;
     let written = rows.changes().filter(|(key, value)| value.is_some() && !matches!(key, RowKey::Part(_)));
     let is_same = |((group, part), offset): &((_, _), _)| matches!(rows.get(&RowKey::Offset(Clone::clone(group), *part)), Some(RowValue::Offset(it)) if it == offset);
-    if !written.map(|(key, _)| key).eq(&state::keys(&stored).collect::<SortedSet<_>>())
+    if !written.map(|(key, _)| key).eq(&source_rows::keys(&stored).collect::<SortedSet<_>>())
         || !stored.offsets.iter().all(is_same)
     {
         return Err(Failure::Final("meta.db does not hold what was written to it: check the disk".to_owned()));

@@ -2,7 +2,7 @@
 //!
 //! 1. It checks the directory, and reads everything but the records once, so that a missing right shows at once.
 //! 2. A *pass* (`passes.rs`) brings topics and logs up to the source's ends. `--follow` repeats that for ever.
-//! 3. The *last pass* (`last_pass.rs`) makes sure that the source is at rest, and stores the rest of its state (`state.rs`).
+//! 3. The *last pass* (`last_pass.rs`) makes sure that the source is at rest, and stores the rest of its state (`source_rows.rs`).
 //! 4. `--verify` then compares both sides record by record (`verify.rs`).
 //!
 //! A kill or a power cut may come at any time. No broker starts until the last pass has removed `import.unfinished`.
@@ -16,7 +16,7 @@ mod passes;
 mod patience;
 mod queues;
 mod selection;
-mod state;
+mod source_rows;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -41,7 +41,7 @@ use listing::Asked;
 use passes::{Copier, Depth};
 use patience::Patience;
 use selection::Selection;
-use state::State;
+use source_rows::State;
 use target::Target;
 use verify::Verifier;
 

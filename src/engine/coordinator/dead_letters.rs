@@ -1,5 +1,5 @@
 //! The coordinator's part of dead letters: it knows which are owed, and stores each pending batch before and after its append
-//! (G-709). The dead-letter writer (`runtime/dead-letter writer`) reads the records and writes the batches.
+//! (G-709). The dead-letter writer (`runtime/dead_letters`) reads the records and writes the batches.
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The cache of fetch sessions: ids, epochs and eviction (F-702 to F-713).
 //!
-//! A request loans its session and releases it with the response. Evicting a session is always safe, because its
+//! A request borrows its session and releases it with the response. Evicting a session is always safe, because its
 //! client then gets an error and sends a full request.
 
 use super::session::SessionPartitions;
@@ -81,7 +81,7 @@ impl FetchSessionCache {
     }
 
     /// Validates a request's session id and epoch (F-702). A full or sessionless request closes the session that it
-    /// names. A session that another request has lent gives `InvalidFetchSessionEpoch`.
+    /// names. A session that another request has borrowed gives `InvalidFetchSessionEpoch`.
     pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<FetchKind, Refusal> {
         if matches!(epoch, -1 | 0) {
             self.close(id);

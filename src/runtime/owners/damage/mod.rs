@@ -2,7 +2,7 @@
 //!
 //! A *finding* is a read that has failed. It is stored (`store/damage_notes.rs`), recalled by the next startup before any
 //! client is served, and reported until the same read succeeds (`repeat.rs`) or its topic is deleted. The thread in
-//! `watcher.rs` does the repeating.
+//! `background/damage_watcher.rs` does the repeating.
 
 mod repeat;
 

@@ -67,7 +67,7 @@ impl BrokerCalls for Counter {
     }
 
     async fn create_topic(&self, _: CreateTopic) -> Result<(), Refusal> {
-        panic!("the courier creates a topic although that is off")
+        panic!("the dead-letter writer creates a topic although that is off")
     }
 
     fn wall_ms(&self) -> i64 {
