@@ -457,9 +457,10 @@ fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
     let mut old_primary = broker.back_ends.journal.fork();
     let mut new_primary = broker.back_ends.journal.clone();
     assert_eq!(client.create_topic("later", 1), 0);
-    let writer = &broker.running().broker.leadership().unwrap().writer;
-    let mut signer = oncelog_cluster::Signer::new(oncelog_cluster::Pace { checkpoint_interval_ms: 1, lease_ms: 1 });
-    signer.sign(writer, false).unwrap();
+    let old_end = old_primary.positions().last().unwrap().number;
+    eventually("a later sign", || {
+        bucket(&broker.back_ends).last_sign().unwrap().filter(|sign| sign.at.number > old_end)
+    });
 
     old_primary.other_servers = 1;
     new_primary.other_servers = 1;
