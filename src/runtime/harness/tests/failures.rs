@@ -244,10 +244,10 @@ fn a_clean_shutdown_writes_its_recovery_point_after_the_last_flush() {
     harness.turn_part(p);
     assert!(!harness.has_reply(first), "not on disk");
     assert_eq!(harness.high_watermark(p), 0);
-    assert!(!harness.happened("to coordinator Checkpoint"));
+    assert!(!harness.happened("to coordinator RecoveryPoint"));
     harness.run_until_idle();
     assert!(harness.produced(first).is_ok());
-    assert!(harness.happened("to coordinator Checkpoint"));
+    assert!(harness.happened("to coordinator RecoveryPoint"));
 }
 
 #[test]

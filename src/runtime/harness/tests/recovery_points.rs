@@ -91,7 +91,7 @@ fn a_transaction_outlives_a_recovery_point_in_the_middle_of_syncs() {
             harness.send_produce("a", (a, n), p);
             harness.turn_behind_a_group(p);
         }
-        assert!(harness.happened("to coordinator Checkpoint"), "a point was made");
+        assert!(harness.happened("to coordinator RecoveryPoint"), "a point was made");
         harness.run_until_idle();
         harness.cut_and_restart(PowerCut::LoseAll, 0);
         assert_eq!(harness.end("a", a, outcome), Ok(()));

@@ -377,7 +377,7 @@ fn delete_records_moves_the_log_start() {
 }
 
 #[test]
-fn a_checkpoint_from_before_does_not_take_the_log_start_back() {
+fn a_recovery_point_from_before_does_not_take_the_log_start_back() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 10);
     harness.retain(p, ALL_OLD);
@@ -387,7 +387,7 @@ fn a_checkpoint_from_before_does_not_take_the_log_start_back() {
     harness.deliver(Outgoing::Partition(p, PartitionMessage::Close));
     harness.turn_part(p);
     harness.run_until_idle();
-    assert!(harness.happened("to coordinator Checkpoint"));
+    assert!(harness.happened("to coordinator RecoveryPoint"));
     assert_eq!((harness.stored_log_start(p), harness.log_start(p)), (10, 10));
     harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
     harness.load(p);
