@@ -12,8 +12,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// `mi_option_purge_delay` in mimalloc.h, which the crate does not name: the milliseconds for which free memory is kept.
 const PURGE_DELAY: mi_option_t = 15;
-/// This is longer than the allocator keeps free memory by default.
-const RETURN_INTERVAL: Duration = Duration::from_millis(1_200);
+/// This is as long as the allocator keeps free memory while it is busy.
+const RETURN_INTERVAL: Duration = Duration::from_secs(1);
 /// Below this memory limit, returning memory at once is worth its CPU cost.
 const LITTLE_MEMORY_BYTES: i64 = 2 << 30;
 
@@ -33,7 +33,7 @@ pub(crate) async fn return_free_memory() {
     loop {
         tokio::time::sleep(RETURN_INTERVAL).await;
         // SAFETY: Any thread may call it at any time.
-        unsafe { mi_collect(false) };
+        unsafe { mi_collect(true) };
     }
 }
 

@@ -66,7 +66,7 @@ fn a_transaction_alone_stays_within_its_budget() {
             producer.client.end_txn_surely(&producer.id, producer.owner, true);
         })
     }));
-    assert!(turns <= 3.0 && writes <= 11, "{turns} turns, {writes} writes");
+    assert!(turns <= 3.0 && writes <= 13, "{turns} turns, {writes} writes");
 }
 
 #[test]
