@@ -165,8 +165,8 @@ pub enum Bug {
     SilentMemberNotAwaited,
     /// A follower renews its lease although it has not read to the journal's end.
     LeaseRenewedWhileBehind,
-    /// The end of a flush releases the turns that were held back, but does not wake the rounds' thread for them.
-    HeldTurnsNotWoken,
+    /// The journal's thread runs a round after a flush, and does not release the turns that the flush has held back.
+    StandInKeepsTurnsHeld,
     /// The journal's thread runs a round in place of the rounds' thread, and lets that sleep on although work is left.
     StandInLeavesWork,
     /// The reply to a canceled request goes to the next request in its place.

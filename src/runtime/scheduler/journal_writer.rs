@@ -2,6 +2,7 @@
 //! a flush itself if both threads are otherwise idle.
 
 use oncelog_clock::Clock;
+use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 use oncelog_store::journal::Frame;
 
@@ -67,7 +68,9 @@ impl<'a> JournalWriter<'a> {
         if is_shared(frame) {
             // The responses go first, so that the requests which arrive meanwhile join the next frame.
             self.runner.round();
-            self.router.rounds.end_flush();
+            if !is_in(Bug::StandInKeepsTurnsHeld) {
+                self.router.rounds.end_flush();
+            }
         }
         self.runner.stand_in();
     }

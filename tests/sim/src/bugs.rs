@@ -135,7 +135,7 @@ pub const OF_CLUSTER_MEMBERS: [(Bug, &str); 6] = [
 
 /// The bugs in which thread runs what, and in where a reply goes.
 pub const OF_SCHEDULER: [(Bug, &str); 3] = [
-    (Bug::HeldTurnsNotWoken, "held-turns-not-woken"),
+    (Bug::StandInKeepsTurnsHeld, "stand-in-keeps-turns-held"),
     (Bug::StandInLeavesWork, "stand-in-leaves-work"),
     (Bug::LateReplyDelivered, "late-reply-delivered"),
 ];

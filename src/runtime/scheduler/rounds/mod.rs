@@ -155,9 +155,6 @@ impl Rounds {
     }
 
     pub(crate) fn end_flush(&self) {
-        if is_in(Bug::HeldTurnsNotWoken) {
-            return self.queue.lock().release_turns();
-        }
         self.offer(|queue| {
             queue.release_turns();
             true

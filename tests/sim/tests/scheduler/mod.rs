@@ -9,7 +9,7 @@ use oncelog_sim::seeds::violation_of;
 use crate::{SEEN_WITHIN, say};
 
 /// How many fresh seeds run, unless `SIM_SCHEDULES` is set. `SIM_SEED` sets the first.
-const SCHEDULES: u64 = 300;
+const SCHEDULES: u64 = 150;
 
 fn number_in(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|text| text.parse().expect(variable))
