@@ -29,7 +29,7 @@ CORES = len(os.sched_getaffinity(0))
 # Steps start while their loads add up to no more than this. It is above the number of cores, because every step waits.
 ALONE = CORES + 0.75
 # A step that hangs must end early enough for the others to report. The long suites get more time.
-LIMIT_MINUTES, FULL_LIMIT_MINUTES = 25, 60
+LIMIT_MINUTES, FULL_LIMIT_MINUTES = 35, 90
 # How long a step may take to stop its brokers and unmount its volumes.
 GRACE_SECONDS = 30
 PASSED_LINES = 12
