@@ -91,8 +91,7 @@ impl Failure {
             ),
             Self::LeftBehind => "has been restarted, or replaced by another server".to_owned(),
             Self::OldPrimary => {
-                "is an old primary, which the journal has left: stop it, or make it a standby. If it is the right server, as after \
-                 pg_upgrade, restart this broker".to_owned()
+                "is an old primary, which the journal has left: stop it, make it a standby, or after pg_upgrade restart this broker".to_owned()
             }
             Self::NoCluster => NO_CLUSTER.to_owned(),
             Self::Unconfirmed => "warned during a commit, which its standby may therefore lack".to_owned(),
