@@ -38,6 +38,11 @@ def is_first_release(program: pathlib.Path) -> bool:
     return "storage.journal_bytes" not in command(program, "config")
 
 
+def has_format_3(program: pathlib.Path) -> bool:
+    """That format came with cluster mode."""
+    return "cluster.database" in command(program, "config")
+
+
 def restore_as_final(program: pathlib.Path, backup: pathlib.Path, data: pathlib.Path) -> None:
     """The releases without the flag never fence."""
     flags = ["--final"] if "--final" in command(program, "restore", "--help") else []
@@ -125,7 +130,11 @@ class Run:
         self.stop_under_load(signal.SIGKILL)
         self.opens_whole(new, "old killed, new opens")
         self.stop_under_load(signal.SIGKILL)
-        print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
+        if has_format_3(old):
+            self.opens_whole(old, "new killed, old opens")
+            self.stop_under_load(signal.SIGKILL)
+        else:
+            print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
         self.opens_whole(new, "new opens after that")
         self.stop_under_load(signal.SIGTERM)
         self.opens_whole(old, "new stopped, old opens")
