@@ -13,6 +13,7 @@ pub struct Sizes {
     /// The slots of the table `recent`. They limit how long a fold takes, which is a few milliseconds if no row changes twice.
     pub recent_slots: usize,
     /// A real slot fills a page of 1 KiB. All have one size, because SQLite then overwrites one without touching another page.
+    /// No slot may be larger than a real one.
     pub slot_bytes: usize,
     /// An idle `meta.db` is checkpointed after this many commits.
     pub idle_commits: u64,

@@ -98,7 +98,8 @@ impl Recent {
         let (Ok(key), Ok(length)) = (i64::try_from(slot), u32::try_from(content.len())) else {
             return Err(Error::InvalidQuery);
         };
-        let mut body = vec![0; sizes.slot_bytes];
+        let mut largest = [0; Sizes::REAL.slot_bytes];
+        let body = largest.get_mut(..sizes.slot_bytes).ok_or(Error::InvalidQuery)?;
         let (checksum, summed) = body.split_at_mut(HEADER_BYTES + content.len()).0.split_at_mut(4);
         let mut fields = &mut *summed;
         for field in [&number.to_be_bytes()[..], &length.to_be_bytes(), content] {
@@ -109,7 +110,7 @@ impl Recent {
             true => "UPDATE recent SET body = ?2 WHERE slot = ?1",
             false => "INSERT INTO recent VALUES (?1, ?2)",
         };
-        match db.prepare_cached(sql)?.execute((key, body.as_slice()))? {
+        match db.prepare_cached(sql)?.execute((key, &*body))? {
             // Only a damaged page can have lost the row.
             0 => Err(Error::SqliteFailure(rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT), None)),
             _ => Ok(()),
