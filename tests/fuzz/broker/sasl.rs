@@ -11,7 +11,7 @@ use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
-use crate::{Choices, Seeds};
+use super::{Choices, Seeds};
 
 const SALTED_PASSWORD: [u8; 32] = [7; 32];
 const HEADER: &str = r#"{"alg":"EdDSA","kid":"k"}"#;

@@ -3,7 +3,7 @@
 use oncelog_auth::certificate;
 use oncelog_auth::rules::MappingRules;
 
-use crate::{Choices, Seeds};
+use super::{Choices, Seeds};
 
 const SEQUENCE: u8 = 0x30;
 const UTF8_STRING: u8 = 0x0c;

@@ -14,8 +14,8 @@ use oncelog_store::disk::Disk;
 use oncelog_store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
-use crate::batches::payload;
-use crate::{Choices, Seeds, random_choices};
+use super::batches::payload;
+use super::{Choices, Seeds, random_choices};
 
 pub(crate) const DIR: &str = "t-0";
 pub(crate) const SETTINGS: SegmentSettings = SegmentSettings {

@@ -23,7 +23,7 @@ use oncelog_server::{Dependencies, Running, start};
 use oncelog_wire::Api;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::{Seeds, frames};
+use super::{Seeds, frames};
 
 const REQUESTS_PER_BROKER: usize = 300;
 

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use oncelog_config::{Config, ConfigError, Environment, Flags};
 
-use crate::Seeds;
+use super::Seeds;
 
 static DIR: LazyLock<tempfile::TempDir> = LazyLock::new(|| tempfile::tempdir().unwrap());
 

@@ -7,7 +7,7 @@ use oncelog_engine::batch::recompress::{CompressionType, Recompressed, recompres
 use oncelog_engine::batch::samples::Entry;
 use oncelog_engine::batch::{CodecBudget, HEADER_BYTES, Header, marker, samples};
 
-use crate::{Choices, Seeds};
+use super::{Choices, Seeds};
 
 const REACH: CodecBudget = CodecBudget { output_bytes: 64 << 10, window_log: 23 };
 const SEARCH: Search = Search { plain_bytes: 4096, decompressed_bytes: 4096, values: 2, value_bytes: 8 };

@@ -11,7 +11,7 @@ use oncelog_wire::skim::Skim;
 use oncelog_wire::transactions::{AddPartitions, EndTxn};
 use oncelog_wire::{Api, guard, header};
 
-use crate::Seeds;
+use super::Seeds;
 pub(crate) use generated::sample;
 
 pub(crate) fn check(input: &[u8]) {
@@ -193,7 +193,7 @@ mod generated {
                     self.bytes.push(self.number);
                 }
                 Kind::Text => self.counted(b"t", 2),
-                Kind::Blob if self.api == Api::Produce => self.counted(&crate::batches::sample(0, 1), 4),
+                Kind::Blob if self.api == Api::Produce => self.counted(&crate::broker::batches::sample(0, 1), 4),
                 Kind::Blob => self.counted(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0", 4),
                 Kind::FixedList(width) => self.list(|writer| writer.value(Kind::Fixed(width))),
                 Kind::TextList => self.list(|writer| writer.value(Kind::Text)),

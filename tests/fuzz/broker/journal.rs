@@ -15,9 +15,9 @@ use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::{CoordinatorStore, Meta};
 use oncelog_store::space::{Space, SpaceLimits};
 
-use crate::meta::{every_row, open, state};
-use crate::segments::{DIR, SETTINGS, batch};
-use crate::{Choices, Seeds, random_choices};
+use super::meta::{every_row, open, state};
+use super::segments::{DIR, SETTINGS, batch};
+use super::{Choices, Seeds, random_choices};
 
 /// A frame's header has its checksum at bytes 4 to 8, and ends with the length of its content.
 const HEADER_BYTES: usize = 44;

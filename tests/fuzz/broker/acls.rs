@@ -9,7 +9,7 @@ use oncelog_engine::access::{
     ResourceType,
 };
 
-use crate::{Choices, Seeds, random_choices};
+use super::{Choices, Seeds, random_choices};
 
 const TYPES: [ResourceType; 2] = [ResourceType::Topic, ResourceType::TransactionalId];
 const OPERATIONS: [Operation; 8] = [All, Read, Write, Delete, Alter, Describe, DescribeConfigs, AlterConfigs];

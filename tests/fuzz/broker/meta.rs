@@ -19,7 +19,7 @@ use oncelog_store::meta::{CoordinatorStore, Meta};
 use oncelog_store::os_disk::OsDisk;
 use rusqlite::Connection;
 
-use crate::{Choices, Seeds, random_choices};
+use super::{Choices, Seeds, random_choices};
 
 const TABLES: [&str; 7] = ["topic", "grp", "offset", "txn", "client", "pending", "owed"];
 const NOW: Now = Now { mono_ms: 5, wall_ms: 1_767_225_600_000 };
