@@ -103,6 +103,22 @@ fn subjects_are_written_as_java_writes_them() {
 }
 
 #[test]
+fn a_subject_that_cannot_be_read_to_its_end_names_nobody() {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, "admin");
+    params.distinguished_name.push(DnType::OrganizationName, "Evil");
+    let der = params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
+    assert_eq!(certificate::parse(&der).unwrap().subject, "O=Evil,CN=admin");
+    let value = der.windows(4).rposition(|bytes| bytes == b"Evil").unwrap();
+    for (what, back, byte) in [("no set", 11, 0x04), ("no pair", 9, 0x04), ("bytes behind the value", 1, 0)] {
+        let mut changed = der.clone();
+        changed[value - back] = byte;
+        assert_eq!(certificate::parse(&changed), Err(AuthError::Malformed("certificate")), "{what}");
+    }
+}
+
+#[test]
 fn an_ipv6_network_is_one_origin_and_mapped_ipv4_addresses_are_not() {
     let of = |address: &str| origin(address.parse().unwrap());
     assert_eq!(of("2001:db8::1"), of("2001:db8::2"));

@@ -8,27 +8,30 @@
 use std::borrow::Cow;
 
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
+use x509_parser::asn1_rs::{Any, FromDer};
+use x509_parser::nom::Offset;
+use x509_parser::oid_registry::OID_X509_EXT_CERTIFICATE_POLICIES;
 
-use crate::certificate::{Fields, VERSION};
-use crate::der::{Der, INTEGER, SEQUENCE, encode};
+use crate::certificate::Fields;
+use crate::der::{BOOLEAN, INTEGER, SEQUENCE, encode};
 
+const VERSION: u8 = 0xa0;
 const VERSION_3: &[u8] = &[VERSION, 3, INTEGER, 1, 2];
-const POLICIES: &[u8] = &[0x55, 29, 32];
 const TRUE: u8 = 0xff;
 const FALSE: u8 = 0;
 
 /// Returns the certificate itself if it needs no stand-in.
 pub(super) fn of<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> {
     let changed = || {
-        let mut whole = Der(certificate);
-        let mut parts = whole.take(SEQUENCE).filter(|_| whole.0.is_empty())?;
-        let signed = parts.whole()?;
-        let fields = Fields::of_signed(signed)?;
-        let signed = match fields.is_version_1 && fields.extensions().next().is_none() {
-            true => encode(SEQUENCE, &[VERSION_3, fields.unversioned]),
+        let parts = content_of(certificate)?;
+        let fields = Fields::of_signed(parts)?;
+        let (signed, signature) = parts.split_at_checked(fields.signed.as_ref().len())?;
+        let content = content_of(signed)?;
+        let signed = match content.first() != Some(&VERSION) && fields.signed.extensions().is_empty() {
+            true => encode(SEQUENCE, &[VERSION_3, content]),
             false => with_policies_flag(signed, &fields, TRUE, FALSE)?,
         };
-        Some(encode(SEQUENCE, &[&signed, parts.0]))
+        Some(encode(SEQUENCE, &[&signed, signature]))
     };
     changed().map_or_else(|| CertificateDer::from(certificate.as_ref()), CertificateDer::from)
 }
@@ -36,16 +39,24 @@ pub(super) fn of<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> 
 /// Returns the signed part that `signed` would stand in for.
 fn original(signed: &[u8]) -> Option<Vec<u8>> {
     let fields = Fields::of_signed(signed)?;
-    match fields.extensions().next() {
-        None => Some(encode(SEQUENCE, &[fields.unversioned])),
-        Some(_) => with_policies_flag(signed, &fields, FALSE, TRUE),
+    match fields.signed.extensions() {
+        [] => Some(encode(SEQUENCE, &[content_of(signed)?.strip_prefix(VERSION_3)?])),
+        _ => with_policies_flag(signed, &fields, FALSE, TRUE),
     }
 }
 
-/// Returns `None` unless the list of policies has the flag `from`.
+/// Returns `None` unless the bytes are one sequence.
+fn content_of(sequence: &[u8]) -> Option<&[u8]> {
+    let (rest, value) = Any::from_der(sequence).ok()?;
+    (rest.is_empty() && sequence.first() == Some(&SEQUENCE)).then_some(value.data)
+}
+
+/// Returns `None` unless the list of policies has the flag `from`. The flag follows the extension's id.
 fn with_policies_flag(signed: &[u8], fields: &Fields<'_>, from: u8, to: u8) -> Option<Vec<u8>> {
-    let flag = fields.extensions().find(|extension| extension.id == POLICIES)?.critical.filter(|it| **it == from)?;
-    Some(signed.iter().map(|byte| if std::ptr::eq(byte, flag) { to } else { *byte }).collect())
+    let id = fields.extension(&OID_X509_EXT_CERTIFICATE_POLICIES)?.oid.as_bytes();
+    let (before, flag_and_rest) = signed.split_at_checked(signed.offset(id) + id.len())?;
+    let rest = flag_and_rest.strip_prefix(&[BOOLEAN, 1, from])?;
+    Some([before, &[BOOLEAN, 1, to], rest].concat())
 }
 
 /// Checks the signatures of certificates that may be stand-ins. It must not check those of a handshake.

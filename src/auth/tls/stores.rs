@@ -8,12 +8,13 @@ use regex_lite::Regex;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use x509_parser::asn1_rs::{FromDer, Sequence};
 
 use oncelog_config::{KeyPairFiles, Secret, Source, Store};
 
 use super::curves::signing_key;
 use crate::certificate::Fields;
-use crate::der::{Der, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, encode};
+use crate::der::{INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, encode};
 use crate::read;
 
 const JAVA_MAGIC: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
@@ -59,8 +60,11 @@ fn open(store: &Store) -> Result<Content, String> {
 
 /// Some programs write a store without lengths, which has the same beginning.
 fn is_pkcs12(bytes: &[u8]) -> bool {
-    let content = bytes.strip_prefix(&[SEQUENCE, 0x80]).or_else(|| Some(Der(bytes).take(SEQUENCE)?.0));
-    content.is_some_and(|content| content.starts_with(&[INTEGER, 1, 3]))
+    const VERSION_3: &[u8] = &[INTEGER, 1, 3];
+    match bytes.strip_prefix(&[SEQUENCE, 0x80]) {
+        Some(content) => content.starts_with(VERSION_3),
+        None => Sequence::from_der(bytes).is_ok_and(|(_, store)| store.content.starts_with(VERSION_3)),
+    }
 }
 
 fn decrypt(pkcs12: &[u8], store: &Store, convert: &str) -> Result<Pkcs12Archive, String> {
@@ -151,14 +155,14 @@ pub(super) fn identity(files: &KeyPairFiles) -> Result<(Arc<SingleCertAndKey>, i
     let chain = certificates(&files.cert)?;
     let malformed = || format!("the certificate in {cert_name} is malformed");
     let leaf = chain.first().and_then(|leaf| Fields::of(leaf)).ok_or_else(malformed)?;
-    let not_after_s = *leaf.validity_s().ok_or_else(malformed)?.end();
+    let not_after_s = *leaf.validity_s().end();
     let key = signing_key(&key(&files.key)?).ok_or_else(|| {
         format!(
             "the key in {key_name} is not RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519: have a certificate \
              issued for a new key from `openssl genpkey -algorithm RSA -out key.pem`"
         )
     })?;
-    if key.public_key().is_some_and(|public| public.as_ref() != leaf.public_key) {
+    if key.public_key().is_some_and(|public| public.as_ref() != leaf.signed.subject_pki.raw) {
         return Err(format!(
             "the certificate in {cert_name} and the key in {key_name} cannot be used: the key does not belong to the first \
              certificate"

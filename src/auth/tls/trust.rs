@@ -47,7 +47,7 @@ impl Trusted {
 
     /// Returns `None` unless the certificate itself is listed.
     fn check_listed(&self, presented: &CertificateDer<'_>, now: UnixTime) -> Option<Result<(), Error>> {
-        let validity_s = Fields::of(self.listed.iter().find(|listed| *listed == presented)?)?.validity_s()?;
+        let validity_s = Fields::of(self.listed.iter().find(|listed| *listed == presented)?)?.validity_s();
         Some(match i64::try_from(now.as_secs()).unwrap_or(i64::MAX) {
             now_s if now_s < *validity_s.start() => Err(CertificateError::NotValidYet.into()),
             now_s if now_s > *validity_s.end() => Err(CertificateError::Expired.into()),
@@ -150,7 +150,7 @@ impl Clients {
         let provider = CryptoProvider { signature_verification_algorithms: *ALGORITHMS, ..(*provider()).clone() };
         let chains = WebPkiClientVerifier::builder_with_provider(Arc::clone(&trusted.authorities), provider.into());
         let listed = trusted.listed.iter().filter_map(|certificate| Fields::of(certificate));
-        let issuer = |it: Fields<'_>| DistinguishedName::in_sequence(it.issuer_of_clients());
+        let issuer = |it: Fields<'_>| DistinguishedName::from(it.issuer_of_clients().to_vec());
         Self { chains: chains.build().ok(), issuers: listed.map(issuer).collect(), trusted, is_required }
     }
 }

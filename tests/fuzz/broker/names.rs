@@ -79,12 +79,14 @@ fn part(tag: u8, content: &[u8]) -> Vec<u8> {
     value(0x31, &value(SEQUENCE, &[value(0x06, &[0x55, 4, 3]), value(tag, content)].concat()))
 }
 
-/// Encodes a certificate that ends after its subject.
+/// Encodes a certificate with an empty key and signature.
 fn with_subject(parts: &[u8]) -> Vec<u8> {
     let validity = value(SEQUENCE, &value(0x17, b"491231235959Z").repeat(2));
-    let empty = value(SEQUENCE, &[]);
-    let fields = [value(0x02, &[1]), empty.repeat(2), validity, value(SEQUENCE, parts), empty];
-    value(SEQUENCE, &value(SEQUENCE, &fields.concat()))
+    let algorithm = value(SEQUENCE, &value(0x06, &[0x2b, 101, 112]));
+    let no_bits = value(0x03, &[0]);
+    let key = value(SEQUENCE, &[algorithm.clone(), no_bits.clone()].concat());
+    let fields = [value(0x02, &[1]), algorithm.clone(), value(SEQUENCE, &[]), validity, value(SEQUENCE, parts), key];
+    value(SEQUENCE, &[value(SEQUENCE, &fields.concat()), algorithm, no_bits].concat())
 }
 
 pub(crate) fn seeds() -> Seeds {
