@@ -10,7 +10,6 @@ pub mod certificate;
 mod der;
 pub mod dev_certs;
 mod exchange;
-pub mod http_client;
 mod jwks;
 pub mod oauth;
 mod passwords;

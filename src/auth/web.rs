@@ -1,4 +1,4 @@
-//! The HTTP client for the servers that settings name: an identity provider, and a schema registry.
+//! The HTTP client for the servers that settings name: an identity provider, a schema registry and a collector of traces.
 
 use std::error::Error;
 use std::path::Path;

@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use http_body_util::LengthLimitError;
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, HOST};
 use hyper::{Request, Response, Version};
+use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::time::{Sleep, sleep};
 
-use oncelog_auth::http_client;
 use oncelog_auth::{advice, tls};
 use oncelog_config::{HostPort, Secret};
 
@@ -127,6 +127,25 @@ pub fn call_admin(
     Ok(AdminResponse { status, body })
 }
 
+/// The socket is the caller's, which needs its first bytes to tell a port that wants TLS from another service.
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    request: Request<Bytes>,
+) -> Result<Response<Bytes>, Box<dyn Error + Send + Sync>> {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let mut response = std::pin::pin!(async move {
+        let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?.to_bytes();
+        Ok(Response::from_parts(head, body))
+    });
+    tokio::select! {
+        biased;
+        result = &mut response => result,
+        // If the connection failed, hyper passes the error on to the response.
+        _closed = connection => response.await,
+    }
+}
+
 impl AdminPort {
     /// Describes a port without TLS or authentication, given the address that it is bound to.
     pub fn open(bind: &HostPort) -> Self {
@@ -154,11 +173,11 @@ impl AdminPort {
         let mut reader = TimedReader { socket, timeout, timer: Box::pin(sleep(timeout)), first_bytes: Vec::new() };
         let stream = tokio::io::join(&mut reader, writer);
         let result = match &self.tls {
-            None => http_client::send(stream, request, MAX_RESPONSE_BYTES).await,
+            None => exchange(stream, request).await,
             Some(config) => {
                 let stream = tls::connect(Arc::clone(config), &self.address.host, stream).await;
                 let stream = stream.map_err(|error| self.tls_error(&advice::on_handshake(&error)))?;
-                http_client::send(stream, request, MAX_RESPONSE_BYTES).await
+                exchange(stream, request).await
             }
         };
         if self.tls.is_none() && reader.first_bytes == TLS_ALERT {

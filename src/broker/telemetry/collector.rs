@@ -1,15 +1,14 @@
 //! Sends traces to the OTLP collector, one request at a time, on the exporter's thread.
 
 use std::future::Future;
-use std::io;
 use std::pin::Pin;
 use std::time::Duration;
 
-use hyper::header::{CONNECTION, HeaderValue};
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use reqwest::{Client, Url};
 use tokio::runtime::{Builder, Runtime};
 
-use oncelog_auth::http_client;
+use oncelog_auth::web;
 
 /// A response only reports rejected spans, so it is small.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
@@ -21,14 +20,16 @@ const TIMEOUT_VARIABLES: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_TIMEOUT", "OTEL
 #[derive(Debug)]
 pub(super) struct Collector {
     runtime: Runtime,
+    client: Client,
     timeout: Duration,
 }
 
 impl Collector {
-    pub(super) fn new() -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+    pub(super) fn new(endpoint: &str) -> Result<Self, String> {
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
+        let client = web::client(&Url::parse(endpoint).map_err(|error| error.to_string())?, None, None)?;
         let set = TIMEOUT_VARIABLES.iter().find_map(|name| std::env::var(name).ok()?.trim().parse().ok());
-        Ok(Self { runtime, timeout: set.map_or(DEFAULT_TIMEOUT, Duration::from_millis) })
+        Ok(Self { runtime, client, timeout: set.map_or(DEFAULT_TIMEOUT, Duration::from_millis) })
     }
 }
 
@@ -42,14 +43,15 @@ impl HttpClient for Collector {
         Self: 'f,
     {
         Box::pin(async move {
-            let exchange = async { tokio::time::timeout(self.timeout, exchange(request)).await };
+            let exchange = async { tokio::time::timeout(self.timeout, exchange(&self.client, request)).await };
             self.runtime.block_on(exchange).map_err(|_| HttpError::from(format!("no answer in {:?}", self.timeout)))?
         })
     }
 }
 
-async fn exchange(mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-    let socket = http_client::connect(request.uri(), 80).await?;
-    request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-    http_client::send(socket, request, MAX_RESPONSE_BYTES).await
+async fn exchange(client: &Client, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+    let response = client.execute(request.try_into()?).await.map_err(|error| web::explain(&error))?;
+    let status = response.status();
+    let body = web::body(response, MAX_RESPONSE_BYTES).await?.ok_or("the response is too large")?;
+    Ok(Response::builder().status(status).body(body.into())?)
 }

@@ -76,7 +76,7 @@ pub(super) fn provider(
     counts: &Arc<SpanCounts>,
 ) -> Result<SdkTracerProvider, String> {
     let cannot = |error: String| format!("traces cannot be sent to {endpoint}: {error}");
-    let client = Collector::new().map_err(|error| cannot(error.to_string()))?;
+    let client = Collector::new(endpoint.as_str()).map_err(cannot)?;
     let exporter = Otlp::builder()
         .with_http()
         .with_http_client(client)
